@@ -68,10 +68,10 @@ class Release {
     return this;
   }
 
-  preview(...objects: readonly object[]): Promise<boolean> {
+  async preview(...objects: readonly object[]): Promise<boolean> {
     const mode = { namespace: [], isForHelm: true, mayRecreate: false };
     const placed = objectsIn(filesOf(objects), this.namespace);
-    return previewOnServer(this.job.session.steps, placed, mode);
+    return (await previewOnServer(this.job.session.steps, placed, mode)).isChecked;
   }
 
   prepare(objects: readonly object[], more: object = {}): ReturnType<typeof prepareInstall> {

@@ -1,5 +1,5 @@
 /** `witan helm` against an API server that the host controls. The tests build on each other. */
-import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { chmodSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { gzipSync } from 'node:zlib';
 import { skipUnless } from '@witan/testkit/needs';
@@ -307,6 +307,7 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     );
     for (const text of ['default/blog/password (generated', 'greeting="morning"', '--hold-secrets'])
       expect(shown).toContain(text);
+    expect(shown).toMatch(/Recorded Secret default\/blog added: .*data\.password=""/);
     expect(shown).not.toMatch(/blog.*initdata not found/);
     await succeeds(install('third'));
     expect(host.greeting('blog')).toBe('morning');
@@ -333,5 +334,23 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     await fails(host.helm('upgrade shop --reuse-values --dry-run'), 'CLI_HELM_VALUES_UNAVAILABLE');
     await fails(host.helm('leave shop'), 'CLI_APPROVALS_PENDING');
     expect(host.seenByHost().includes(PASSWORD)).toBe(false);
+  });
+
+  it('exempts no confidential workload from the admission policy when it leaves', async () => {
+    const leave = `leave blog ${ownKey().join(' ')} --owner-key ${host.path('keys/bob.key.pem')}`;
+    const get = 'get cronjob/blog -o=jsonpath={.metadata.annotations}';
+    // This Helm fails at the step FAIL, and saves what a kill would leave behind.
+    const script = `#!/bin/sh
+      case "$*" in *--dry-run*) step=check ;; *) step=$1 ;; esac
+      [ "$step" = "$FAIL" ] && kubectl ${get} > "$HOME/left" && exit 1
+      PATH=\${PATH#*:} exec helm "$@"`;
+    chmodSync(host.write('bin/helm', script), 0o700);
+    const PATH = `${host.path('bin')}:${process.env['PATH']}`;
+    const before = host.kubectl(get);
+    await fails(host.helm(`${leave} --dry-run`, { PATH, FAIL: 'check' }), 'CLI_HELM_FAILED');
+    await fails(host.helm(leave, { PATH, FAIL: 'upgrade' }), 'CLI_HELM_FAILED');
+    expect(readFileSync(host.path('left'), 'utf8')).toBe(before);
+    await succeeds(host.helm(leave));
+    expect(host.kubectl('get cronjob/blog -o=json')).not.toContain('witan');
   });
 });

@@ -296,7 +296,7 @@ function passwordTests(chart: Chart, start: string): void {
   });
 }
 
-function keepingTests(chart: Chart): void {
+function originTests(chart: Chart): void {
   it('names the origin and the inputs of each key', async () => {
     const release = chart(
       secret({
@@ -321,6 +321,17 @@ function keepingTests(chart: Chart): void {
     );
   });
 
+  it('takes a default for the user’s only if it depends on a value', async () => {
+    const release = chart(secret({ password: '"postgres"', user: '.Values.user' }));
+    await release.up('--set user=postgres');
+    expect([release.origin('db/password'), release.origin('db/user')]).toEqual([
+      'default',
+      'supplied',
+    ]);
+  });
+}
+
+function keepingTests(chart: Chart): void {
   it('keeps the password in a URL whose host changes', async () => {
     const release = chart(RANDOM + secret({ url: URL }));
     await release.up();
@@ -415,6 +426,10 @@ function untouchedTests(chart: Chart): void {
       const release = chart(template);
       release.revision = 1;
       release.apply(live('original'));
+      await expectStop(
+        release.up('', { holds: false, strict: true }),
+        'CLI_HELD_VALUE_NOT_ADOPTED',
+      );
       await release.up('', { holds: false });
       expect(release.value('db/password')).toBe('original');
     });
@@ -527,6 +542,7 @@ describe('rendering a chart', { ...needs, timeout: 300_000 }, () => {
     passwordTests(chart, LOOKED_UP);
   });
   describe('held values', () => {
+    originTests(chart);
     keepingTests(chart);
   });
   describe('certificates', () => {

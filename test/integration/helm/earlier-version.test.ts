@@ -61,7 +61,7 @@ it(
     const servers = new Servers();
     onTestFinished(() => servers.stop());
     await servers.start();
-    const templates = [['db', CHART, '--set=worker=true']];
+    const templates = ['db', 'gone'].map((name) => [name, CHART, '--set=worker=true']);
     const comparison = await Comparison.begin(servers, installation, 4, {
       name: 'shop',
       templates,
@@ -76,6 +76,9 @@ it(
 
     await agree(['install', 'db', CHART, `--set=password=${FIRST},worker=true`], '--hold-secrets');
     await upgrade('greeting=second,worker=false');
+    await agree(['install', 'gone', CHART, `--set=password=${FIRST}`], '--hold-secrets');
+    await agree(['upgrade', 'gone', CHART, '--reuse-values', '--set=greeting=second']);
+    await agree(['uninstall', 'gone', '--keep-history']);
     await upgradeCoordinators(installation, current);
     await upgrade('greeting=third');
     await upgrade(`password=${SECOND}`);
@@ -83,5 +86,6 @@ it(
     await agree(['rollback', 'db', '1']);
     await upgrade('greeting=last,worker=false');
     await agree(['rollback', 'db', '4']);
+    await agree(['rollback', 'gone']);
   },
 );

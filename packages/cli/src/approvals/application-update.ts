@@ -138,7 +138,7 @@ export function change(
 }
 
 /** Skips the updates of other applications, and those that only retired pods or tightened calls. */
-async function previousGeneration(
+export async function previousGeneration(
   history: ManifestHistory,
   { manifest: active, mark }: SettledDeployment,
   application: string,

@@ -119,6 +119,11 @@ export function podOf(object: KubeObject): PodLike | undefined {
   return kind === 'Pod' ? object : (spec?.template ?? spec?.jobTemplate?.spec?.template);
 }
 
+/** Whether an object of any kind may describe pods. */
+export function hasContainers(object: KubeObject): boolean {
+  return JSON.stringify(object).includes('"containers":');
+}
+
 /** The initdata of a pod or of its template, with its SHA-256; undefined if it has none. */
 export function initdataOf(
   object: KubeObject,

@@ -1,6 +1,7 @@
 /** What the signers of a new revision are told about its record (I13). */
-import { isObject } from '@witan/core';
+import { fieldsOf, isObject } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
+import { isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { usersOf } from '../secrets/users.ts';
 import type { HeldSource } from './details.ts';
 import type { Draft } from './revision.ts';
@@ -42,6 +43,32 @@ export function describeRevision(
 export function describeValues(before: Draft | undefined, after: Draft): readonly string[] {
   const [old, now] = [before, after].map((one) => assignments(one?.helm?.shownValues ?? {}, []));
   return differences('Values', old, now ?? []);
+}
+
+/** The differences in recorded objects, field by field. */
+export function describeObjects(
+  before: readonly KubeObject[],
+  after: readonly KubeObject[],
+): readonly string[] {
+  const [old, now] = [Map.groupBy(before, titleOf), Map.groupBy(after, titleOf)];
+  // A record can list an object twice, and then the order matters.
+  const fieldsIn = (same: readonly KubeObject[] = []): readonly string[] =>
+    same.flatMap((one, at) => assignments(decoded(one), at === 0 ? [] : [`(copy ${at})`]));
+  return [...new Set([...now.keys(), ...old.keys()])].flatMap((name) => {
+    const title = `Recorded ${printable(name)}`;
+    if (!now.has(name)) return `${title} removed.`;
+    return differences(title, fieldsIn(old.get(name)), fieldsIn(now.get(name)));
+  });
+}
+
+/** The record has only values that the host can read too. */
+function decoded(object: KubeObject): object {
+  if (!isKind(object, 'Secret')) return object;
+  const data = Object.entries(fieldsOf(fieldsOf(object)['data'])).map(
+    ([key, one]) =>
+      [key, typeof one === 'string' ? Buffer.from(one, 'base64').toString('latin1') : one] as const,
+  );
+  return { ...object, data: Object.fromEntries(data) };
 }
 
 function assignments(value: unknown, path: readonly string[]): readonly string[] {

@@ -1,9 +1,20 @@
 /** The decisions that a revision records, as JSON. Every owner can read them. */
-import { CodedError, fromUtf8, JsonField, sha256Hex, type Sha256Hex } from '@witan/core';
+import {
+  CodedError,
+  fromUtf8,
+  inKeyOrder,
+  JsonField,
+  sha256Hex,
+  utf8,
+  type Sha256Hex,
+} from '@witan/core';
 import type { Fields, Part } from '../applications/parts.ts';
 import { CliError } from '../errors.ts';
 
 const ORIGINS = ['generated', 'supplied', 'default', 'adopted', 'stored'] as const;
+
+/** Among the options of a revision that may have had more than it lists. */
+export const UNKNOWN_OPTIONS = '(unknown)';
 
 /** Where a held value came from. */
 export interface HeldSource {
@@ -41,6 +52,8 @@ export interface Details {
   readonly encryptedClaims: readonly string[];
   /** The Kubernetes object of each workload, such as `Deployment shop/web`. */
   readonly objects: ReadonlyMap<string, string>;
+  /** The objects with plain pods, and the Secret keys that are not held. Undefined if unknown. */
+  readonly unprotected?: readonly string[] | undefined;
   /** The application's entries in the manifest, without those of earlier pods. */
   readonly part: Part;
   readonly held: ReadonlyMap<string, HeldSource>;
@@ -67,6 +80,7 @@ export function detailsJson(details: Details, pieces: readonly Sha256Hex[]): Fie
     options,
     encryptedClaims,
     helm,
+    unprotected: details.unprotected,
     tags: Object.fromEntries(details.tags),
     objects: Object.fromEntries(details.objects),
     held: Object.fromEntries(details.held),
@@ -82,7 +96,7 @@ export function parseDetails(bytes: Uint8Array, pieces: readonly Sha256Hex[]): D
   return readJson(bytes, (field) => {
     const top = field.object();
     top.field('format').integer(FORMAT, FORMAT);
-    const [base, helm] = [top.optional('base'), top.optional('helm')];
+    const [base, helm, plain] = ['base', 'helm', 'unprotected'].map((name) => top.optional(name));
     const map = <Value>(name: string, read: (one: JsonField) => Value): Map<string, Value> =>
       new Map(
         top
@@ -103,6 +117,7 @@ export function parseDetails(bytes: Uint8Array, pieces: readonly Sha256Hex[]): D
       encryptedClaims: textsIn(top.field('encryptedClaims')),
       tags: map('tags', (one) => one.string()),
       objects: map('objects', (one) => one.string()),
+      unprotected: plain && textsIn(plain),
       held: map('held', parseSource),
       helm: helm && parseRelease(helm),
       files: map('files', (one) =>
@@ -123,6 +138,11 @@ export function parseDetails(bytes: Uint8Array, pieces: readonly Sha256Hex[]): D
       },
     };
   });
+}
+
+/** A JSON file of a revision. Equal values give equal bytes. */
+export function jsonOf(value: object): Uint8Array {
+  return utf8(JSON.stringify(value, inKeyOrder, 1));
 }
 
 /** Reads a JSON file of a revision. @throws CliError CLI_REVISION_UNREADABLE, without its text */

@@ -119,6 +119,15 @@ export function overriddenIn(recorded: Recorded, { secrets }: HeldValues): reado
     .map(([name]) => name);
 }
 
+/** The names without a current value for which a revision has one that no user has supplied. */
+export function onlyInRevisions({ revisions, stored }: Recorded): readonly string[] {
+  const names = revisions.all
+    .flatMap(({ held }) => [...held])
+    .filter(([, { origin }]) => origin === 'generated' || origin === 'adopted')
+    .map(([name]) => name);
+  return [...new Set(names)].filter((name) => !stored.statuses.has(name));
+}
+
 function collect<Item extends { readonly name: string }>(
   items: readonly Item[],
   choose: (item: Item) => Choice | { readonly conflict: string },

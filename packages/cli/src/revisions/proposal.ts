@@ -7,7 +7,8 @@ import { contentsOf, partOf } from '../applications/parts.ts';
 import type { Plan } from '../applications/plan.ts';
 import { CliError } from '../errors.ts';
 import type { Reader } from '../approvals/read-values.ts';
-import { describeRevision, describeValues, printable } from './describe.ts';
+import { describeObjects, describeRevision, describeValues, printable } from './describe.ts';
+import { renderingOf, reviewedIn } from './rendering.ts';
 import type { Revision } from './revision.ts';
 import { RENDERING_FILE, Revisions } from './store.ts';
 
@@ -64,11 +65,16 @@ async function describeRendering(
   };
   const [old, lines] = [await linesOf(before), await linesOf(after)];
   if (!after.files.has(RENDERING_FILE) || isDeepStrictEqual(old, lines)) return [];
-  if (store.reader?.context.printer.isVerbose !== true)
-    return ['The recorded objects change, and later upgrades build on them; see --verbose.'];
+  const objectsOf = async (revision: Revision | undefined) => {
+    const rendering = await renderingOf(store, revision);
+    return rendering ? reviewedIn(rendering, revision?.helm?.namespace ?? '') : [];
+  };
+  const changes = describeObjects(await objectsOf(before), await objectsOf(after));
+  if (store.reader?.context.printer.isVerbose !== true) return changes;
   const known = new Set(old);
   return [
-    'Recorded objects:',
+    ...changes,
+    'All recorded objects:',
     ...lines.map((one) => (known.has(one) ? ' ' : '+') + printable(one)),
   ];
 }

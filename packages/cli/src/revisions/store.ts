@@ -158,6 +158,12 @@ export class Revisions {
     this.all = [this.current];
   }
 
+  /** Undoes `begin`. */
+  clear(): void {
+    this.current = undefined;
+    this.all = [];
+  }
+
   /**
    * The manifest's list, without the revisions that are too old.
    *

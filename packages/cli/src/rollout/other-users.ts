@@ -7,7 +7,7 @@ import type { Steps } from '../kubernetes/steps.ts';
 import { isNamed } from '../revisions/held-values.ts';
 import { usersOf } from '../secrets/users.ts';
 
-const CONTROLLERS = 'deployments,statefulsets,daemonsets,cronjobs';
+const CONTROLLERS = ['deployments', 'statefulsets', 'daemonsets', 'cronjobs'];
 
 /** @param names held values that go to the host @throws CliError CLI_HELD_VALUE_EXPOSED */
 export function refuseExposingShared(
@@ -40,7 +40,7 @@ export async function readersOf(
   names: readonly string[],
 ): Promise<readonly string[]> {
   const namespaces = new Set(names.map((name) => name.slice(0, name.indexOf('/'))));
-  const lists = [...namespaces].map((one) => steps.get(one, [CONTROLLERS]).catch(() => []));
+  const lists = [...namespaces].map((one) => controllersIn(steps, one));
   const isReader = (object: KubeObject): boolean => {
     const used = referencesIn(podOf(object)?.spec).map(
       (one) => `${object.metadata.namespace}/${one}`,
@@ -48,6 +48,22 @@ export async function readersOf(
     return names.some((name) => isNamed(name, used));
   };
   return (await Promise.all(lists)).flat().filter(isReader).map(titleOf);
+}
+
+/** One forbidden kind fails the whole request, and must not hide the others. */
+async function controllersIn(
+  steps: Steps,
+  namespace: string,
+  kinds: readonly string[] = CONTROLLERS,
+): Promise<readonly KubeObject[]> {
+  return await steps.get(namespace, [kinds.join()]).catch(async () => {
+    if (kinds.length > 1)
+      return (await Promise.all(kinds.map((one) => controllersIn(steps, namespace, [one])))).flat();
+    steps.noteOnce(
+      `Warning: cannot list all workloads in ${namespace} that may read a held Secret.`,
+    );
+    return [];
+  });
 }
 
 /** `SECRET` or `SECRET/KEY` of each variable and volume. */

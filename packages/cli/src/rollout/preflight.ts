@@ -32,6 +32,14 @@ export interface PreviewMode extends ApplyMode {
   readonly created?: readonly string[];
 }
 
+/** The result of `previewOnServer`. */
+interface Preview {
+  /** Undefined if kubectl has failed. */
+  readonly plan?: Plan;
+  /** Whether the API server has accepted every object. */
+  readonly isChecked: boolean;
+}
+
 /** Rejections of a sample pod that would also apply to the pods of its controller. */
 const POD_REJECTED = /violates PodSecurity|RuntimeClass .* not found|no PriorityClass with name/;
 /** Errors of kubectl's connection, which say nothing about the objects. */
@@ -71,14 +79,13 @@ export async function dryRunOnServer(steps: Steps, plan: Plan, mode: ApplyMode):
  * The checks of `dryRunOnServer` without any change to the cluster. It warns about the objects
  * that it cannot check, for lack of a prerequisite, a connection or a permission.
  *
- * @returns whether the API server has accepted every object
  * @throws CliError CLI_DEPLOYMENT_REJECTED, CLI_RECREATE_REQUIRED
  */
 export async function previewOnServer(
   steps: Steps,
   objects: readonly KubeObject[],
   { mayRecreate, created = [], ...mode }: PreviewMode,
-): Promise<boolean> {
+): Promise<Preview> {
   const skip = (subject: string, reason: string): false => {
     steps.noteOnce(`Warning: Kubernetes has not checked ${subject}: ${reason}`);
     return false;
@@ -105,11 +112,12 @@ export async function previewOnServer(
       return !NO_PERMISSION.test(line) || skip('an object', line);
     });
     refuse(steps, refused);
-    return checked.length === apply.length && problems.length === 0;
+    const isChecked = checked.length === apply.length && problems.length === 0;
+    return { plan: { apply, recreate }, isChecked };
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     if (error.code !== 'CLI_KUBECTL_FAILED' && error.code !== 'CLI_KUBECTL_MISSING') throw error;
-    return skip('the deployment', String(error.fields['found'] ?? error.message));
+    return { isChecked: skip('the deployment', String(error.fields['found'] ?? error.message)) };
   }
 }
 

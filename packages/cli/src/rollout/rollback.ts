@@ -16,10 +16,16 @@ import { restoreHeld, type HeldOptions, type Recorded } from '../revisions/held-
 import { Revisions, type NewRevision } from '../revisions/store.ts';
 import { StoredValues } from '../revisions/stored-values.ts';
 import type { Reader } from '../approvals/read-values.ts';
+import { withStoredInitdata } from '../workspace/stored.ts';
 import { podsIn, settledPart } from './old-pods.ts';
 import { revisionOfPart } from './recorded.ts';
 import { planRevision, requireValues, type Next } from './revision-steps.ts';
-import { refuseWeakerRevision, type WeakeningOptions } from './weakening.ts';
+import {
+  droppedProtections,
+  refuseWeakenings,
+  refuseWeakerRevision,
+  type WeakeningOptions,
+} from './weakening.ts';
 
 /** The options that name what a rollback may undo. */
 export type RestoreOptions = HeldOptions & WeakeningOptions & Next['allowed'];
@@ -34,15 +40,24 @@ export async function restoreRevision(
   recorded: Recorded,
   earlier: NewRevision,
   options: RestoreOptions,
-  objects: readonly KubeObject[] = [],
+  objects?: readonly KubeObject[],
 ): Promise<Next> {
   const { revisions } = recorded;
   const revision = revisions.add({ ...earlier, ...restoreHeld(recorded, earlier, options) });
   const { current = revision, accepted } = revisions;
   const documents = await revisions.initdata([revision, current, ...accepted]);
   const next = { ...recorded, revision, documents, allowed: options };
-  refuseWeakerRevision(next, options, objects);
+  const { unprotected = objects === undefined ? onlyIn(current, revision) : [] } = revision;
+  refuseWeakerRevision(next, options, objects ?? [], unprotected);
   return next;
+}
+
+/** The workloads and held keys that an earlier revision either lacked or did not protect. */
+function onlyIn(current: NewRevision, { part, secrets }: NewRevision): readonly string[] {
+  return [
+    ...[...current.objects].flatMap(([name, title]) => (part.workloads.has(name) ? [] : title)),
+    ...[...current.secrets.keys()].filter((name) => !secrets.has(name)),
+  ];
 }
 
 /** `witan rollback`. Running pods stay valid, with their held values, until they are retired. */
@@ -54,7 +69,16 @@ export function rollBackApplication(
   return change(context, options, async (target) => {
     const revisions = await revisionsOf(target, application);
     const { current, accepted } = revisions;
-    if (current === undefined) return await planRollback(target, application, options);
+    if (current === undefined) {
+      const plan = await planRollback(target, application, options);
+      const documents = await readDocuments(await withStoredInitdata(context, options));
+      const { manifest } = target.deployment;
+      refuseWeakenings(
+        droppedProtections(manifest, plan.manifest, application, documents),
+        options,
+      );
+      return plan;
+    }
     const recorded = { revisions, stored: await StoredValues.of(revisions) };
     const earlier = await chooseRevision(target, revisions, options.to);
     const next = await restoreRevision(recorded, earlier, options);

@@ -4,11 +4,11 @@ import { ALLOW_UNPROTECTED } from '@witan/kubernetes';
 import { heldName, INITDATA_ANNOTATION, type ValidatedManifest } from '@witan/manifest';
 import { withRevisions } from '../applications/merge.ts';
 import { initdataIn, partOf } from '../applications/parts.ts';
-import { isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
+import { hasContainers, isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { CliError } from '../errors.ts';
 import type { Documents } from '../protections/documents.ts';
 import { missingIn, reviewOf } from '../protections/review.ts';
-import type { Details } from '../revisions/details.ts';
+import { UNKNOWN_OPTIONS, type Details } from '../revisions/details.ts';
 import { INITDATA_FILE } from '../revisions/store.ts';
 import { refuseExposingShared } from './other-users.ts';
 import type { Next } from './revision-steps.ts';
@@ -95,12 +95,17 @@ function droppedDecisions(
   after: Details,
   plain: readonly string[],
 ): readonly Weakening[] {
-  const isDropped = (id: string): boolean =>
-    before.options.includes(`--${id}`) && !after.options.includes(`--${id}`);
+  const isUnknown =
+    before.options.includes(UNKNOWN_OPTIONS) && !after.options.includes(UNKNOWN_OPTIONS);
+  const off = Object.values(PROTECTIVE).filter((id) => !after.options.includes(`--${id}`));
   return [
-    ...Object.values(PROTECTIVE)
-      .filter(isDropped)
-      .map((id) => ({ id, text: `--${id} is no longer on` })),
+    ...off.flatMap((id) => {
+      if (before.options.includes(`--${id}`)) return { id, text: `--${id} is no longer on` };
+      // The manifest shows who is in the mesh.
+      return isUnknown && id !== 'mesh'
+        ? { id, text: `no current record shows whether --${id} was on` }
+        : [];
+    }),
     ...[...before.objects.values()]
       .filter((title) => plain.includes(title))
       .map((title) => ({ id: 'confidential', text: `${title} is no longer confidential` })),
@@ -201,16 +206,27 @@ export function secretNamesIn(objects: readonly KubeObject[]): readonly string[]
     });
 }
 
+/** What a revision records as `unprotected`, for the checks of a later rollback to it. */
+export function unprotectedIn(
+  objects: readonly KubeObject[],
+  held: ReadonlyMap<string, unknown>,
+): readonly string[] {
+  const keys = secretNamesIn(objects).filter((name) => !held.has(name));
+  return [...plainIn(objects.filter(hasContainers)), ...keys].toSorted();
+}
+
 /**
  * The one check of a new revision against the current one.
  *
  * @param objects those of the new revision, if they are known
+ * @param unprotected for a rollback, the plain workloads and Secret keys that it returns to
  * @throws CliError CLI_NAMESPACE_CHANGED, CLI_PROTECTION_DROPPED
  */
 export function refuseWeakerRevision(
   { revisions, revision, documents, source, allowed }: Next,
   options: WeakeningOptions,
   objects: readonly KubeObject[],
+  unprotected: readonly string[] = [],
 ): void {
   const { application, current, unfinished, reader } = revisions;
   if (current === undefined || reader === undefined) return;
@@ -230,15 +246,15 @@ export function refuseWeakerRevision(
   refuseExposingShared(
     active,
     application,
-    secretNamesIn(objects).filter(isReleased),
+    [...secretNamesIn(objects), ...unprotected].filter(isReleased),
     options.exposeSecret,
   );
   const unmarked = objects.filter(({ metadata }) => !metadata.annotations?.['witan.dev/held']);
   refuseWeakenings(
     [
       ...(revision === current ? [] : unknownPods(current)),
-      ...droppedDecisions(current, revision, plainIn(objects)),
-      ...secretNamesIn(unmarked)
+      ...droppedDecisions(current, revision, [...plainIn(objects), ...unprotected]),
+      ...[...new Set([...secretNamesIn(unmarked), ...unprotected])]
         .filter(isReleased)
         .map((name) => ({ id: 'hold-secrets', text: `${name} is no longer held` })),
       ...dropped,

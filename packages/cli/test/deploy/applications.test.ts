@@ -16,6 +16,8 @@ import { StoredValues } from '../../src/revisions/stored-values.ts';
 import { revisionOfPart } from '../../src/rollout/recorded.ts';
 import { refuseWeakerRevision } from '../../src/rollout/weakening.ts';
 import type { Reader } from '../../src/approvals/read-values.ts';
+import { refuseLosses } from '../../src/commands/helm/leave-checks.ts';
+import type { ReleaseJob } from '../../src/commands/helm/release.ts';
 import { settledPart } from '../../src/rollout/old-pods.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
@@ -318,6 +320,12 @@ describe('a call to another application', () => {
     expect(allowed.stderr).not.toContain('no effect');
     expect((await set('shop')).stderr).toMatch(/posts.*api\.shop/);
     expect(callsOf('posts')).toEqual([{ name: 'api.shop', port: 80 }]);
+    const job = { session: { active: { manifest: active() } }, options: {} } as ReleaseJob;
+    for (const application of ['shop', 'blog']) {
+      await expect(refuseLosses(job, { application, secrets: new Map() })).rejects.toMatchObject({
+        fields: { found: 'posts can no longer call api.shop:80' },
+      });
+    }
     const refused = await deploy('wiki', caller('pages'), ...MESH);
     expect(refused).toMatchObject(failing(2, 'CLI_CALL_NOT_ALLOWED'));
     const withdrawn = await deploy('shop-2', shop(), ...MESH);
@@ -536,6 +544,13 @@ describe('GPU firmware', () => {
 });
 
 describe('rollback', () => {
+  it('leaves the mesh only with an option, also without revisions (I16)', async () => {
+    await deploy('shop', pod('web'));
+    await deploy('shop-2', pod('web'), ...MESH);
+    expect(await sign('rollback', 'shop')).toMatchObject(failing(2, '--allow-weaker mesh'));
+    expect(await sign('rollback', 'shop', '--allow-weaker', 'mesh')).toMatchObject(OK);
+  });
+
   it('returns one application to an earlier generation, as a new one', async () => {
     await deploy('shop', pod('orders') + pod('cart'));
     const first = podsOf('orders');

@@ -15,6 +15,7 @@ import { progressOf } from '../../src/rollout/progress.ts';
 import { Steps } from '../../src/kubernetes/steps.ts';
 import { waitForPods } from '../../src/rollout/wait.ts';
 import type { KubectlResult } from '../../src/kubectl/kubectl.ts';
+import { readersOf } from '../../src/rollout/other-users.ts';
 import { surroundings } from '../support/surroundings.ts';
 
 /** Answers `get` from a list, and a dry run with fixed errors. */
@@ -106,6 +107,17 @@ it('applies the install hooks of a rendered chart, but not its test and delete h
   expect(apply.map(titleOf)).toEqual(['Pod shop/post-install,post-upgrade']);
 });
 
+it('finds the readers of a Secret although one kind cannot be listed', async () => {
+  const template = { spec: { volumes: [{ name: 'a', secret: { secretName: 'db' } }] } };
+  const steps = clusterWith({ ...workload('Job', FIRST), kind: 'Deployment', spec: { template } });
+  const query = steps.query.bind(steps);
+  steps.query = async (argv) => ({
+    ...(await query(argv)),
+    ok: !argv.join().includes('daemonsets'),
+  });
+  expect(await readersOf(steps, ['shop/db/key'])).toEqual(['Deployment shop/once']);
+});
+
 it('finishes an upgrade only when no running pod needs the dropped values', () => {
   const manifest = (name: string, ...documents: readonly Uint8Array[]): ValidatedManifest => {
     const referenceValues = documents.map((one) => ({ tee: 'snp', hostData: digestOf(one) }));
@@ -189,7 +201,7 @@ describe('the server-side check of --dry-run', () => {
     const pod = object('Pod', 'web', 'shop', { serviceAccountName: 'robot' });
     const steps = clusterWith();
     const all = [...prerequisites, pod, object('Secret', 'key', 'new')];
-    expect(await previewOnServer(steps, all, how)).toBe(false);
+    expect(await previewOnServer(steps, all, how)).toMatchObject({ isChecked: false });
     expect(steps.sent).toEqual([...prerequisites, object('Pod', 'web')]);
   });
 
@@ -199,7 +211,9 @@ describe('the server-side check of --dry-run', () => {
   ])('is skipped after: %s', async (error) => {
     const steps = clusterWith();
     steps.errors = [error];
-    expect(await previewOnServer(steps, [object('Secret', 'key')], how)).toBe(false);
+    expect(await previewOnServer(steps, [object('Secret', 'key')], how)).toMatchObject({
+      isChecked: false,
+    });
   });
 });
 

@@ -9,7 +9,7 @@ import { NO_PART, type Part } from '../../src/applications/parts.ts';
 import { inputsOf, withHelmRelease } from '../../src/commands/helm/record.ts';
 import { CliError } from '../../src/errors.ts';
 import { detailsJson, parseDetails } from '../../src/revisions/details.ts';
-import { chooseHeld, restoreHeld } from '../../src/revisions/held-values.ts';
+import { chooseHeld, onlyInRevisions, restoreHeld } from '../../src/revisions/held-values.ts';
 import type { HeldOptions, HeldValues, Offer, Recorded } from '../../src/revisions/held-values.ts';
 import {
   hasSameContent,
@@ -57,7 +57,13 @@ async function installed(): Promise<Revisions> {
 }
 
 describe('a record', () => {
-  const draft = { ...EMPTY, application: 'shop', salt: 'salt', base: undefined };
+  const draft = {
+    ...EMPTY,
+    application: 'shop',
+    salt: 'salt',
+    base: undefined,
+    unprotected: [NAME],
+  };
 
   it('returns its files and decisions', () => {
     fc.assert(
@@ -175,6 +181,17 @@ describe('a held value (I16)', () => {
       expect.objectContaining({ code: CONFLICT }),
     );
   });
+
+  it.each(['generated', 'adopted'] as const)(
+    'that a failed upgrade has %s is an only copy',
+    async (origin) => {
+      const revisions = await installed();
+      expect(onlyInRevisions(recordedWith(revisions))).toEqual([]);
+      roll(revisions, await chooseHeld(recordedWith(revisions), offer('x', { origin }), {}), false);
+      expect(onlyInRevisions(recordedWith(revisions))).toEqual([NAME]);
+      expect(onlyInRevisions(recordedWith(revisions, OWN))).toEqual([]);
+    },
+  );
 
   it('gives the pods of two failed upgrades different identities', async () => {
     const revisions = await installed();

@@ -29,7 +29,7 @@ import {
 import { openRecorded } from '../../rollout/recorded.ts';
 import { asStep, withoutResult, type Result } from '../../rollout/results.ts';
 import { RevisionSteps } from '../../rollout/revision-steps.ts';
-import { rollOut, type ManifestSteps } from '../../rollout/rollout.ts';
+import { rollOut, type ManifestSteps, type RolledOut } from '../../rollout/rollout.ts';
 import { requireStored } from '../../rollout/secrets.ts';
 import {
   activeFile,
@@ -101,7 +101,7 @@ export async function deploy(context: CommandContext, options: DeployOptions): P
       application === undefined
         ? await wholeManifest(session, { ...options, namespace })
         : await nextRevision(session, { ...options, namespace }, application);
-    await (dryRun ? preview : carryOut)(session, options, deployment);
+    await carryOut(session, options, deployment);
   } finally {
     if (scratch !== undefined) await rm(scratch, { recursive: true, force: true });
   }
@@ -114,14 +114,31 @@ async function carryOut(
 ): Promise<void> {
   const { steps, workspace } = opened;
   const { context } = steps;
-  const { generated, objects, change } = deployment;
-  await storeInitdata(workspace.directory, objects);
-  const { session, retired } = await rollOut(opened, change, {
-    isDryRun: false,
+  const { generated, objects, change, files } = deployment;
+  const { manifest, deployments } = generated;
+  const { dryRun: isDryRun = false, recreate: mayRecreate = false } = options;
+  const about = { ok: true, dryRun: true, manifest, deployments, folder: workspace.directory };
+  let serverChecked = false;
+  const preview = async (): Promise<Plan> => {
+    const mode = { ...modeOf(options), mayRecreate, created: [...change.pods.values()] };
+    const { plan, isChecked } = await previewOnServer(steps, objects, mode);
+    serverChecked = isChecked;
+    return plan ?? { apply: objects, recreate: [] };
+  };
+  // The dry run of a whole manifest compares the files of the last run, and needs no Coordinator.
+  if (files !== undefined) {
+    await preview();
+    context.printer.result<'Deploy'>({ ...files.value, ...about, serverChecked }, files.text);
+    return;
+  }
+  if (!isDryRun) await storeInitdata(workspace.directory, objects);
+  const done = await rollOut(opened, change, {
+    isDryRun,
     waits: true,
     isSimulated: generated.simulated,
     async validate() {
-      const plan = await planChanges(steps, objects, options.recreate === true);
+      if (isDryRun) return await preview();
+      const plan = await planChanges(steps, objects, mayRecreate);
       await check(opened, options, generated, plan);
       if (opened.active === undefined && options.cluster !== 'new')
         await waitForCoordinators(opened, options);
@@ -129,7 +146,19 @@ async function carryOut(
     },
     apply: (plan) => apply(opened, modeOf(options), deployment, plan),
   });
-  const { manifest } = generated;
+  if (!isDryRun) return await reportDeployed(done, manifest);
+  const { json, review } = done.updated;
+  context.printer.result<'Deploy'>(
+    { ...about, serverChecked, changes: json.changes, protections: reviewToJson(review) },
+    'Dry run: nothing was changed.\n',
+  );
+}
+
+async function reportDeployed({ session, retired }: RolledOut, manifest: string): Promise<void> {
+  const {
+    steps: { context },
+    workspace,
+  } = session;
   const report = await asStep(context, 'verify', verifyCluster(session, manifest));
   context.printer.note(await scaleHint(session, manifest));
   const [key = ''] = session.keys;
@@ -139,42 +168,6 @@ async function carryOut(
     { ok: true, folder: workspace.directory, manifest, ownerKey: key, ...retired, protections },
     report.text + (workspace.stored === undefined ? keep : ''),
   );
-}
-
-/** A whole manifest is compared with the files of the last run, which needs no Coordinator. */
-async function preview(
-  session: Session,
-  options: DeployOptions,
-  deployment: Deployment,
-): Promise<void> {
-  const { steps, workspace } = session;
-  const {
-    generated: { manifest, deployments },
-    objects,
-    change,
-    files,
-  } = deployment;
-  const mode = {
-    ...modeOf(options),
-    mayRecreate: options.recreate === true,
-    created: [...change.pods.values()],
-  };
-  const serverChecked = await previewOnServer(steps, objects, mode);
-  const about = {
-    ok: true,
-    dryRun: true,
-    manifest,
-    deployments,
-    folder: workspace.directory,
-    serverChecked,
-  };
-  if (files !== undefined) {
-    steps.context.printer.result<'Deploy'>({ ...files.value, ...about }, files.text);
-    return;
-  }
-  const { json, review } = await change.add(session, true);
-  const result = { ...about, changes: json.changes, protections: reviewToJson(review) };
-  steps.context.printer.result<'Deploy'>(result, 'Dry run: nothing was changed.\n');
 }
 
 async function generateFor(

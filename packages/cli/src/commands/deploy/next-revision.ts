@@ -22,6 +22,7 @@ import {
   refuseWeakenings,
   refuseWeakerRevision,
   secretNamesIn,
+  unprotectedIn,
   type WeakeningOptions,
 } from '../../rollout/weakening.ts';
 import { usersOf } from '../../secrets/users.ts';
@@ -136,7 +137,8 @@ export async function generateRevision(
   });
   const objects = objectsIn(generated.files, options.namespace);
   await refuseCopies(generated, options, await formerValues(recorded, held, objects, options));
-  const draft = { ...draftOf(recorded, generated, options), ...held };
+  const unprotected = unprotectedIn(objects, held.secrets);
+  const draft = { ...draftOf(recorded, generated, options), ...held, unprotected };
   const revision = revisions.add((await generator.complete?.(draft, objects)) ?? draft);
   const { documents, source, base } = generated;
   const allowed = { ...base, upgradeDone: options.upgradeDone === true };

@@ -14,7 +14,7 @@ import { storeInitdata } from '../../workspace/initdata.ts';
 import { verdictOf, verifyCluster } from '../deploy/verification.ts';
 import { isOn } from './arguments.ts';
 import type { Helm, Revision } from './client.ts';
-import { describes, migrate, readStored } from './migration.ts';
+import { migrateLatest, readStored } from './migration.ts';
 import type { ReleaseJob } from './release.ts';
 
 /** Whether the record of an application names this release. */
@@ -41,17 +41,9 @@ export async function findApplication(
   // Kubernetes has no object with the initdata of a hook that has finished.
   if (record !== undefined && deployed !== undefined && session.keep !== undefined)
     await storeInitdata(dirname(session.keep), await storedObjects(helm, deployed.revision));
-  return await openRecorded(session, revisions, async (first, recorded) => {
-    if (record?.application !== revisions.application) return first;
-    // The options of any record only add protections. Its values must be the current ones.
-    const stale = { inputs: undefined, encrypted: undefined, hasValues: true };
-    const known = {
-      ...record,
-      ...(!describes(record, first) && stale),
-      revision: deployed?.revision ?? 0,
-    };
-    return await migrate(session, recorded, first, known);
-  });
+  return await openRecorded(session, revisions, (first, recorded) =>
+    migrateLatest(job, recorded, first, record && { ...record, revision: deployed?.revision ?? 0 }),
+  );
 }
 
 /** The objects and hooks of a revision in Helm's storage. */
@@ -86,8 +78,8 @@ export async function validate(
 ): Promise<Plan> {
   const [mayRecreate, created] = [options.recreate === true, isDryRun ? [helm.namespace] : []];
   const mode = { namespace: [], isForHelm: true, mayRecreate, created };
-  await previewOnServer(steps, objects, mode);
-  return await planChanges(steps, objects, mayRecreate, mode);
+  const { plan } = await previewOnServer(steps, objects, mode);
+  return plan ?? (await planChanges(steps, objects, mayRecreate, mode));
 }
 
 /** Whether the command waits for the pods. */

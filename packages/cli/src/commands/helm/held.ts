@@ -1,4 +1,4 @@
-/** What Kubernetes and the terminal get in place of a release's held values. */
+/** What Kubernetes gets in place of a release's held values. */
 import { randomBytes } from 'node:crypto';
 import { utf8 } from '@witan/core';
 import {
@@ -7,19 +7,27 @@ import {
   withSecretValues,
   type DeploymentFile,
 } from '@witan/kubernetes';
-import { isKind, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { isKind, objectsIn, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
 import { isNamed } from '../../revisions/held-values.ts';
 import type { Values } from '../../secrets/values.ts';
-import type { ReleaseJob } from './release.ts';
+import { isHook, type ReleaseJob } from './release.ts';
+import { PLACEHOLDER } from './render/masking.ts';
 
-const PLACEHOLDER = 'held-by-witan';
-/** Shorter values occur in any text by chance. */
-const MASKED_CHARS_MIN = 8;
+/** Files, and the objects in them. */
+interface Parsed {
+  readonly files: readonly DeploymentFile[];
+  readonly objects: readonly KubeObject[];
+}
+
+/** Saves parsing the other files. */
+function mayHaveSecret({ text }: DeploymentFile): boolean {
+  return /\bSecret(?:List)?\b/.test(text);
+}
 
 /** The values in the Secrets of these files. */
 export function secretValuesIn(files: readonly DeploymentFile[], namespace: string): Values {
-  const keys = secretKeysIn(readSources(files), namespace, () => undefined);
+  const keys = secretKeysIn(readSources(files.filter(mayHaveSecret)), namespace, () => undefined);
   return new Map(keys.map(({ name, value }) => [name, value]));
 }
 
@@ -52,13 +60,27 @@ export function isPlaceholder(value: Uint8Array): boolean {
  */
 export async function withPlaceholders(
   job: ReleaseJob,
-  files: readonly DeploymentFile[],
+  { files, objects }: Parsed,
   names: readonly string[],
-): Promise<readonly DeploymentFile[]> {
-  if (names.length === 0) return files;
+): Promise<Parsed> {
+  if (names.length === 0) return { files, objects };
+  const { namespace } = job.helm;
   const known = [...(await liveValues(job, names)).values()].find(isPlaceholder);
   const value = known ?? utf8(`${PLACEHOLDER}-${randomBytes(12).toString('hex')}`);
-  return withSecretValues(files, job.helm.namespace, new Map(names.map((name) => [name, value])));
+  const values = new Map(names.map((name) => [name, value]));
+  const filled = files.flatMap((file) =>
+    mayHaveSecret(file) ? withSecretValues([file], namespace, values) : file,
+  );
+  const changed = objectsIn(
+    filled.filter(({ text }, at) => text !== files[at]?.text),
+    namespace,
+  );
+  // A hook can have the name of a regular Secret.
+  const keyOf = (one: KubeObject): string => `${one.apiVersion} ${titleOf(one)} ${isHook(one)}`;
+  const secrets = new Map(
+    changed.filter((one) => isKind(one, 'Secret')).map((one) => [keyOf(one), one]),
+  );
+  return { files: filled, objects: objects.map((one) => secrets.get(keyOf(one)) ?? one) };
 }
 
 /**
@@ -78,14 +100,4 @@ export async function writeBack(
   );
   const live = new Set((await steps.live(secrets)).map(titleOf));
   if (live.size > 0) await steps.applyQuietly(secrets.filter((one) => live.has(titleOf(one))));
-}
-
-/** The chart's notes for the terminal. */
-export function maskNotes(notes: string, values: readonly Uint8Array[]): string {
-  return values
-    .map((value) => Buffer.from(value))
-    .filter(({ length }) => length >= MASKED_CHARS_MIN)
-    .flatMap((value) => [value.toString('base64'), value.toString().trim()])
-    .filter((text) => text !== '')
-    .reduce((masked, text) => masked.replaceAll(text, `<${PLACEHOLDER}>`), notes);
 }

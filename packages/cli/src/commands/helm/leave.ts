@@ -1,46 +1,40 @@
 /** `witan helm leave`: hands a release back to plain Helm, with its values. */
-import { ALLOW_UNPROTECTED, withSecretValues } from '@witan/kubernetes';
+import {
+  ALLOW_UNPROTECTED,
+  toYaml,
+  withSecretValues,
+  type DeploymentFile,
+} from '@witan/kubernetes';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { objectsIn, podOf, type KubeObject } from '../../kubernetes/objects.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
+import { renderingOf, type RecordedRendering } from '../../revisions/rendering.ts';
 import type { Revision } from '../../revisions/revision.ts';
-import { deleteRecreated, planChanges } from '../../rollout/plan.ts';
-import { refuseExposingShared } from '../../rollout/other-users.ts';
-import { namesIn, requireSecrets } from '../../rollout/secrets.ts';
+import { deleteRecreated } from '../../rollout/plan.ts';
+import { requireSecrets } from '../../rollout/secrets.ts';
 import { withReader } from '../../rollout/session.ts';
 import { waitForPods } from '../../rollout/wait.ts';
-import { refuseWeakenings } from '../../rollout/weakening.ts';
 import { findApplication, isOwn, validate, waits } from './application.ts';
-import { isPlaceholder, liveValues, writeBack } from './held.ts';
+import { writeBack } from './held.ts';
 import { checkFlags, prepareInstall } from './install.ts';
-import {
-  APPLICATION_ANNOTATION,
-  inputsOf,
-  renderingOf,
-  valuesRef,
-  type Inputs,
-  type RecordedRendering,
-} from './record.ts';
+import { refuseLosses } from './leave-checks.ts';
+import { startRun } from './progress.ts';
+import { APPLICATION_ANNOTATION, inputsOf, valuesRef, type Inputs } from './record.ts';
 import { isHook, withRelease, type Invocation, type ReleaseJob } from './release.ts';
+import { documentsIn, filesOf } from './render/documents.ts';
 import { removeRelease } from './uninstall.ts';
 
 const OPERANDS = { counts: [1], expected: 'RELEASE' };
-/** What only an attested pod gets, by its field in the manifest. */
-const NOT_PORTABLE = {
-  encryptedVolumes: 'encrypted-volumes',
-  secrets: 'derived-secrets',
-  transitKeys: 'transit-keys',
-};
 
 /** The application stays in the manifest until the plain pods run. @throws CliError, ClientError */
 export async function helmLeave(context: CommandContext, invocation: Invocation): Promise<void> {
   await withRelease(context, invocation, OPERANDS, async (job) => {
-    const { session, helm, options, isDryRun } = job;
+    const { session, helm, isDryRun } = job;
     const { steps } = session;
     await checkFlags(job, 'upgrade');
     const history = await helm.history();
-    const { current, plain } = await withReader(session, async (reader) => {
+    const { current, plan, plain } = await withReader(session, async (reader) => {
       const recorded = await findApplication(job, reader, history);
       const { revisions } = recorded;
       const rendering = await renderingOf(revisions, revisions.current);
@@ -51,12 +45,15 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
           fields: { release: helm.release, namespace: helm.namespace },
         });
       }
+      await startRun(job, history, revisions);
       await refuseLosses(job, revisions.current);
       // The host gets no value before these checks have passed.
       const checked = objectsIn(rendering.files, helm.namespace).filter((one) => !isHook(one));
-      await validate(job, checked);
+      const planned = await validate(job, checked);
+      await checkedInstall(job, revisions.current, { ...rendering, config: {}, defaults: {} });
       return {
         current: revisions.current,
+        plan: planned,
         plain: isDryRun ? undefined : await withValues(job, recorded, revisions.current, rendering),
       };
     });
@@ -65,18 +62,7 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
     if (plain !== undefined) {
       const objects = objectsIn(plain.files, helm.namespace);
       const regular = objects.filter((one) => !isHook(one));
-      const plan = await planChanges(steps, regular, options.recreate === true, {
-        isForHelm: true,
-      });
-      const annotations = { [APPLICATION_ANNOTATION]: current.application };
-      const install = await prepareInstall(job, {
-        ...plain,
-        annotations,
-        notes: '',
-        definitions: [],
-      });
-      await install.check();
-      await annotate(job, regular, `${ALLOW_UNPROTECTED}=true`);
+      const install = await checkedInstall(job, current, plain);
       try {
         await writeBack(
           steps,
@@ -86,7 +72,7 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
         await deleteRecreated(steps, plan);
         await install.run();
       } finally {
-        await annotate(job, regular, `${ALLOW_UNPROTECTED}-`);
+        await removeExemptions(job, regular);
       }
       if (waits(job)) await waitForPods(steps, { objects: regular });
     }
@@ -94,37 +80,20 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
   });
 }
 
-/** @throws CliError CLI_PROTECTION_DROPPED, CLI_HELD_VALUE_EXPOSED, CLI_SECRETS_MISSING */
-async function refuseLosses(
+async function checkedInstall(
   job: ReleaseJob,
-  { application, part, secrets }: Revision,
-): Promise<void> {
-  const {
-    session: { active },
-    options,
-  } = job;
-  const lost = [...part.workloads].flatMap(([name, one]) =>
-    Object.entries(NOT_PORTABLE)
-      .filter(([field]) => [one[field] ?? []].flat().length > 0)
-      .map(([, id]) => ({ id, text: `${name} loses access to its ${id.replace('-', ' ')}` })),
-  );
-  refuseWeakenings(lost, options);
-  if (active !== undefined)
-    refuseExposingShared(active.manifest, application, [...secrets.keys()], options.exposeSecret);
-  const used = new Set(
-    [...part.workloads.values()].flatMap((one) => namesIn(one, 'importedSecrets')),
-  );
-  const foreign = [...used].filter((name) => name.includes('/') && !secrets.has(name));
-  const live = await liveValues(job, foreign);
-  const missing = foreign.filter((name) => {
-    const value = live.get(name);
-    return value === undefined || value.length === 0 || isPlaceholder(value);
+  { application }: Revision,
+  chart: RecordedRendering & Inputs,
+): ReturnType<typeof prepareInstall> {
+  const install = await prepareInstall(job, {
+    ...chart,
+    files: withExemptions(chart.files, job.helm.namespace),
+    annotations: { [APPLICATION_ANNOTATION]: application },
+    notes: '',
+    definitions: [],
   });
-  if (missing.length === 0) return;
-  const message =
-    'the pods use held Secrets that this release does not define; let their release leave first, ' +
-    'or write the output of witan secret get into them';
-  throw new CliError('CLI_SECRETS_MISSING', message, { fields: { secrets: missing.join(', ') } });
+  await install.check();
+  return install;
 }
 
 async function withValues(
@@ -148,20 +117,36 @@ async function withValues(
   };
 }
 
-/** The admission policy refuses the update without this annotation. */
-async function annotate(
+function isGuarded(object: KubeObject): boolean {
+  return !isHook(object) && (podOf(object) !== undefined || object.kind === 'Rollout');
+}
+
+/**
+ * The admission policy refuses the update without this annotation. It is part of that update, so
+ * a killed command leaves it on no workload that is still confidential.
+ */
+function withExemptions(
+  files: readonly DeploymentFile[],
+  namespace: string,
+): readonly DeploymentFile[] {
+  const exempt = (one: KubeObject): KubeObject => {
+    const annotations = { ...one.metadata.annotations, [ALLOW_UNPROTECTED]: 'true' };
+    return isGuarded(one) ? { ...one, metadata: { ...one.metadata, annotations } } : one;
+  };
+  return filesOf(
+    documentsIn(files, namespace).flatMap((document) =>
+      document.objects.some(isGuarded)
+        ? document.objects.map((one) => document.withText(toYaml(exempt(one))))
+        : document,
+    ),
+  );
+}
+
+async function removeExemptions(
   { session }: ReleaseJob,
   objects: readonly KubeObject[],
-  change: string,
 ): Promise<void> {
-  const guarded = objects.filter(
-    (one) => podOf(one) !== undefined || ['Rollout', 'Secret'].includes(one.kind),
-  );
-  const names = guarded.map(({ apiVersion, kind, metadata: { name, namespace } }) => ({
-    apiVersion,
-    kind,
-    metadata: { name, namespace },
-  }));
   // An object that is missing is no error.
-  await session.steps.query(['annotate', '--overwrite', '--filename=-', change], names);
+  const argv = ['annotate', '--filename=-', `${ALLOW_UNPROTECTED}-`];
+  await session.steps.query(argv, objects.filter(isGuarded));
 }

@@ -5,6 +5,7 @@ import { generalDecrypt, type GeneralJWE } from 'jose';
 import { readKeyFile } from '../../owner-keys/key-file.ts';
 import { openSigner, openSigners } from '../../owner-keys/signer.ts';
 import { isTokenUri } from '../../owner-keys/token-uri.ts';
+import { UNKNOWN_OPTIONS } from '../../revisions/details.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
 import type { NewRevision } from '../../revisions/store.ts';
 import type { Session } from '../../rollout/session.ts';
@@ -37,6 +38,8 @@ export interface SignedRecord {
   readonly encrypted?: GeneralJWE | undefined;
 }
 
+const UNKNOWN_VALUES = { inputs: undefined, encrypted: undefined, hasValues: true };
+
 /** What Helm's storage says about a revision. The host can change or replay it. */
 export async function readStored(
   { helm, session: { active, steps, keys } }: ReleaseJob,
@@ -61,7 +64,7 @@ export async function readStored(
   const isTrusted =
     manifest.updateThreshold === 1 ||
     isSignedByOwner({ ...manifest, owners }, statement, signature);
-  const values = isTrusted ? {} : { inputs: undefined, encrypted: undefined, hasValues: true };
+  const values = isTrusted ? {} : UNKNOWN_VALUES;
   return { application: record.application, record: { ...record, ...values } };
 }
 
@@ -72,6 +75,24 @@ export function describes({ pods }: SignedRecord, revision: NewRevision): boolea
     digests.length === revision.part.workloads.size &&
     digests.every((one) => revision.pods.has(one))
   );
+}
+
+/**
+ * Completes the revision that ran last. If the host withholds its record or replays an older one,
+ * its values are unknown, and it may have had more options (I13).
+ */
+export async function migrateLatest(
+  { session, options }: ReleaseJob,
+  recorded: Recorded,
+  draft: NewRevision,
+  record: SignedRecord | undefined,
+): Promise<NewRevision> {
+  const unknown = [...draft.options, UNKNOWN_OPTIONS];
+  if (record?.application !== recorded.revisions.application)
+    return options.adopt === true ? draft : { ...draft, options: unknown };
+  if (describes(record, draft)) return await migrate(session, recorded, draft, record);
+  const stale = await migrate(session, recorded, draft, { ...record, ...UNKNOWN_VALUES });
+  return { ...stale, options: [...new Set([...stale.options, ...unknown])] };
 }
 
 /** Completes a revision with the options and values of its signed record. */

@@ -10,10 +10,11 @@ import {
   type DeploymentFile,
   type SecretKey,
 } from '@witan/kubernetes';
-import { objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
+import type { KubeObject } from '../../kubernetes/objects.ts';
 import { selectSecrets } from '../../kubernetes/selection.ts';
 import { Problems } from '../../problems.ts';
 import { chooseHeld, isNamed, type Offer, type Recorded } from '../../revisions/held-values.ts';
+import { renderingOf, type RecordedRendering } from '../../revisions/rendering.ts';
 import type { NewRevision } from '../../revisions/store.ts';
 import { digestOf } from '../../rollout/old-pods.ts';
 import { withoutResult } from '../../rollout/results.ts';
@@ -25,20 +26,16 @@ import {
 } from '../deploy/next-revision.ts';
 import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
 import { isOn } from './arguments.ts';
-import { maskNotes, secretValuesIn } from './held.ts';
+import { secretValuesIn } from './held.ts';
 import { digestOfInput, type Start } from './progress.ts';
-import { inputsOf, madeFrom, renderingOf, valuesRef, withHelmRelease } from './record.ts';
-import type { Inputs, RecordedRendering } from './record.ts';
+import { inputsOf, madeFrom, reviewedPart, valuesRef, withHelmRelease } from './record.ts';
+import type { Inputs } from './record.ts';
 import type { ReleaseJob } from './release.ts';
+import { binaryOf } from './render/encodings.ts';
 import { previewChart, renderChart, type ChartSource, type HeldOrigin } from './render/index.ts';
+import { masked } from './render/masking.ts';
 import { chooseSettings, type Settings } from './settings.ts';
-import {
-  flagsWithValues,
-  jsonForHelm,
-  reusesValues,
-  valuesToStore,
-  type Previous,
-} from './values.ts';
+import { flagsWithValues, reusesValues, valuesToStore, type Previous } from './values.ts';
 
 /** A revision that is ready for approval. */
 export interface Prepared extends Generated {
@@ -204,11 +201,13 @@ async function render(request: Request): ReturnType<typeof renderChart> {
   const isUpgrade = last !== undefined && last.status !== 'uninstalled';
   const before = await renderingOf(revisions, current);
   const own = new Map(stored.own.map((ref) => [ref.name, stored.peek(ref)]));
-  return await renderChart(job, {
+  // The previous revision may have had --strict.
+  const inheriting = { ...job, options: { ...job.options, strict: settings.strict === true } };
+  return await renderChart(inheriting, {
     source,
     revision: (last?.revision ?? 0) + 1,
     isUpgrade,
-    previous: before && trustedPart(job, [...before.files, ...before.kept]),
+    previous: before && trustedPart(job, before),
     stored: own,
     otherHeld: stored.names.filter((name) => !own.has(name)),
     readStored: async (names) => {
@@ -235,13 +234,9 @@ async function render(request: Request): ReturnType<typeof renderChart> {
 }
 
 /** One owner of several could have recorded other pods than those that the others approved. */
-function trustedPart(job: ReleaseJob, files: readonly DeploymentFile[]): readonly DeploymentFile[] {
-  if (!hasSeveralSigners(job)) return files;
-  return files.map((file) => {
-    const texts = objectsIn([file], job.helm.namespace).map(jsonForHelm);
-    const others = texts.filter((text) => !text.includes('"containers":'));
-    return others.length === texts.length ? file : { ...file, text: others.join('---\n') };
-  });
+function trustedPart(job: ReleaseJob, rendering: RecordedRendering): readonly DeploymentFile[] {
+  const { files, kept } = rendering;
+  return hasSeveralSigners(job) ? reviewedPart(rendering, job.helm.namespace) : [...files, ...kept];
 }
 
 function hasSeveralSigners({ session }: ReleaseJob): boolean {
@@ -322,9 +317,9 @@ function notesOf(
 ): string {
   if (notes === '' || secrets.size === 0) return notes;
   const values = secretValuesIn(files, job.helm.namespace);
-  return maskNotes(
+  return masked(
     notes,
-    [...secrets.keys()].flatMap((name) => values.get(name) ?? []),
+    [...secrets.keys()].map((name) => [name, binaryOf(values.get(name) ?? '')]),
   );
 }
 

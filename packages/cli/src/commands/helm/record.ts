@@ -1,14 +1,16 @@
 /** What a revision records of a Helm release: its values and its rendering. */
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { fieldsOf, inKeyOrder, isObject, utf8 } from '@witan/core';
+import { fieldsOf, isObject } from '@witan/core';
 import type { DeploymentFile } from '@witan/kubernetes';
 import { valuesName } from '@witan/manifest';
 import { CliError } from '../../errors.ts';
-import { readJson } from '../../revisions/details.ts';
+import { jsonOf, readJson } from '../../revisions/details.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
+import { packRendering, reviewedIn, type RecordedRendering } from '../../revisions/rendering.ts';
 import type { Revision } from '../../revisions/revision.ts';
-import { RENDERING_FILE, type NewRevision, type Revisions } from '../../revisions/store.ts';
+import { RENDERING_FILE, type NewRevision } from '../../revisions/store.ts';
 import type { ValueRef } from '../../approvals/read-values.ts';
+import { documentsIn, filesOf } from './render/documents.ts';
 import type { ChartValues } from './values.ts';
 
 /** The input of a rendering. It can reveal held values. */
@@ -21,21 +23,11 @@ export interface Inputs {
   readonly chart?: string;
 }
 
-/** A rendering without its held values. */
-export interface RecordedRendering {
-  /** The contents of Chart.yaml. */
-  readonly metadata: ChartValues;
-  readonly files: readonly DeploymentFile[];
-  /** Objects of earlier revisions that Helm leaves in place. */
-  readonly kept: readonly DeploymentFile[];
-}
-
 /** Names the application in Helm's storage. The application's record has to confirm it. */
 export const APPLICATION_ANNOTATION = 'witan.dev/application';
 const VALUES_FILE = 'values';
 const HIDDEN = '<hidden>';
 const VALUES_BYTES_MAX = 32 * 1024 * 1024;
-const ANY = Number.MAX_SAFE_INTEGER;
 
 /** The values of a revision, if only a threshold of owners may read them. */
 export function valuesRef(revision: Revision | undefined): readonly ValueRef[] {
@@ -131,48 +123,21 @@ export async function withHelmRelease(
   };
 }
 
-/** @returns undefined for a revision that 0.3.0 or `witan deploy` made */
-export async function renderingOf(
-  revisions: Revisions,
-  revision: Revision | undefined,
-): Promise<RecordedRendering | undefined> {
-  const bytes = revision && (await revisions.files([revision], RENDERING_FILE)).get(RENDERING_FILE);
-  return (
-    bytes &&
-    readJson(bytes, (field) => {
-      const top = field.object();
-      const filesIn = (name: string): readonly DeploymentFile[] =>
-        top
-          .field(name)
-          .list(0, ANY)
-          .map((file) => {
-            const [first = '', ...lines] = file.list(1, ANY).map((line) => line.string());
-            return { name: first, text: lines.join('\n') };
-          });
-      return {
-        metadata: top.field('metadata').object().value,
-        files: filesIn('files'),
-        kept: filesIn('kept'),
-      };
-    })
+/** The documents of a recorded rendering whose objects all of its approvers have seen. */
+export function reviewedPart(
+  rendering: RecordedRendering,
+  namespace: string,
+): readonly DeploymentFile[] {
+  const seen = new Set(reviewedIn(rendering, namespace).map((one) => JSON.stringify(one)));
+  return filesOf(
+    documentsIn([...rendering.files, ...rendering.kept], namespace).filter(({ objects }) =>
+      objects.every((one) => seen.has(JSON.stringify(one))),
+    ),
   );
-}
-
-/** Each file is a list of its name and its lines, so that revisions share unchanged chunks. */
-function packRendering({ metadata, files, kept }: RecordedRendering): Uint8Array {
-  const linesOf = ({ name, text }: DeploymentFile): readonly string[] => [
-    name,
-    ...text.split('\n'),
-  ];
-  return jsonOf({ metadata, files: files.map(linesOf), kept: kept.map(linesOf) });
 }
 
 function packInputs(inputs: Inputs): Uint8Array {
   return gzipSync(jsonOf(inputs));
-}
-
-function jsonOf(value: object): Uint8Array {
-  return utf8(JSON.stringify(value, inKeyOrder, 1));
 }
 
 function redact(

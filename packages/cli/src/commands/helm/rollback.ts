@@ -3,7 +3,8 @@
  * objects are never signed, because the host can change them.
  */
 import { openHistory } from '../../applications/history.ts';
-import { partAt } from '../../approvals/application-update.ts';
+import { partAt, previousGeneration } from '../../approvals/application-update.ts';
+import type { Reader } from '../../approvals/read-values.ts';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { initdataOf, podOf, type KubeObject } from '../../kubernetes/objects.ts';
@@ -25,7 +26,7 @@ import {
 } from './application.ts';
 import { wordsOf } from './arguments.ts';
 import { checkFlags } from './install.ts';
-import { describes, migrate, readStored } from './migration.ts';
+import { describes, migrate, migrateLatest, readStored } from './migration.ts';
 import { progressFor, startRun, tracked, type Start } from './progress.ts';
 import { isHook, withRelease, type Invocation, type ReleaseJob } from './release.ts';
 
@@ -50,6 +51,7 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
       const recorded = await findApplication(job, reader, history);
       requireOwn(job, recorded.revisions);
       const begun = await startRun(job, history, recorded.revisions, true);
+      const isRemoved = await beginRemoved(job, recorded, begun);
       const chosen = await chooseTarget(job, recorded, begun, command);
       const { record, objects } = chosen;
       const revision = (begun.history.at(-1)?.revision ?? 0) + 1;
@@ -58,6 +60,11 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
         ...record,
         helm: record.helm && { ...record.helm, revision, target: resumed },
       };
+      if (isRemoved) {
+        // It serves only for the checks: other owners refuse a record whose pods no manifest shows.
+        await restoreRevision(recorded, copy, options, objects);
+        recorded.revisions.clear();
+      }
       return {
         start: begun,
         target: chosen,
@@ -92,6 +99,27 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
     );
     await report(job, done, { application, revision: isCurrent ? number : progress.base + 1 });
   });
+}
+
+/**
+ * An uninstalled release of 0.3.0 has no revision, so this makes one from its last manifest.
+ *
+ * @returns false for any other release
+ */
+async function beginRemoved(
+  job: ReleaseJob,
+  recorded: Recorded,
+  { history }: Start,
+): Promise<boolean> {
+  const { revisions } = recorded;
+  const { application, current, reader } = revisions;
+  const revision = history.at(-1)?.revision;
+  if (current !== undefined || reader === undefined || revision === undefined) return false;
+  const { record } = await readStored(job, revision);
+  if (record?.application !== application) return false;
+  const draft = await draftAt(job, recorded, reader, await storedObjects(job.helm, revision));
+  revisions.begin(await migrateLatest(job, recorded, draft, { ...record, revision }));
+  return true;
 }
 
 /**
@@ -187,15 +215,29 @@ async function targetAt(
     !(after ? isPrevious : signed.revision === number)
   )
     return undefined;
-  const history = await openHistory(
-    session.steps.context,
-    session.workspace.cluster,
-    revisions.reader.client,
-  );
-  const { part } = await partAt(history, signed.generation, revisions.application);
-  const documents = objects.flatMap((one) => initdataOf(one) ?? []);
-  const draft = revisionOfPart(revisions, part, new Map(documents.map((one) => [one.digest, one])));
+  const draft = await draftAt(job, recorded, revisions.reader, objects, signed.generation);
   return matches(draft)
     ? { number, objects, record: await migrate(session, recorded, draft, signed) }
     : undefined;
+}
+
+/**
+ * The application as an earlier manifest had it.
+ *
+ * @param objects supply the initdata
+ * @param generation by default, the one before the application's last change
+ */
+async function draftAt(
+  { session }: ReleaseJob,
+  { revisions }: Recorded,
+  { context, client, deployment }: Reader,
+  objects: readonly KubeObject[],
+  generation?: number,
+): Promise<NewRevision> {
+  const { application } = revisions;
+  const history = await openHistory(context, session.workspace.cluster, client);
+  const wanted = generation ?? (await previousGeneration(history, deployment, application));
+  const { part } = await partAt(history, wanted, application);
+  const documents = objects.flatMap((one) => initdataOf(one) ?? []);
+  return revisionOfPart(revisions, part, new Map(documents.map((one) => [one.digest, one])));
 }

@@ -1,7 +1,7 @@
 /** The options of `generate` for a release. */
 import { partOf } from '../../applications/parts.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
-import type { Revisions } from '../../revisions/store.ts';
+import { RENDERING_FILE, type Revisions } from '../../revisions/store.ts';
 import { generateOptions, withInherited, type RevisionOptions } from '../deploy/next-revision.ts';
 import type { GenerateSettings } from '../generate/config-file.ts';
 import { readInstalled } from '../install/reference-values.ts';
@@ -17,6 +17,13 @@ export async function chooseSettings(
 ): Promise<Settings> {
   const { session, helm, isDryRun } = job;
   const options = withInherited(job.options, current);
+  // Nothing shows that the host has replayed an older record with the same pods.
+  if (current?.helm && !current.files.has(RENDERING_FILE)) {
+    session.steps.noteOnce(
+      `Options in the record of version 0.3.0: ${current.options.join(' ') || 'none'}. ` +
+        'If one is missing, such as --strict, pass it again.',
+    );
+  }
   const { active } = session;
   const meshed =
     active === undefined ? [] : [...partOf(active.manifest, application).meshWorkloads.values()];

@@ -7,7 +7,7 @@ import { removeApplication } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
 import { requireApproved, signingOptions, withReader } from '../../rollout/session.ts';
 import { CliError } from '../../errors.ts';
-import type { Recorded } from '../../revisions/held-values.ts';
+import { onlyInRevisions, type Recorded } from '../../revisions/held-values.ts';
 import { writeOutput } from '../../files.ts';
 import { isOn, wordsOf } from './arguments.ts';
 import { checkFlags } from './install.ts';
@@ -65,11 +65,9 @@ export async function helmUninstall(
 }
 
 /** Only current values outlast an application, but a claim may need those of a failed upgrade. */
-function hasOnlyCopy({ session }: ReleaseJob, { revisions, stored }: Recorded): boolean {
-  const { application, all } = revisions;
-  const names = [...new Map(all.flatMap(({ held }) => [...held]))]
-    .filter(([name, { origin }]) => origin === 'generated' && !stored.statuses.has(name))
-    .map(([name]) => name);
+function hasOnlyCopy({ session }: ReleaseJob, recorded: Recorded): boolean {
+  const { application } = recorded.revisions;
+  const names = onlyInRevisions(recorded);
   if (names.length === 0) return false;
   session.steps.noteOnce(
     `The revisions stay for a reinstallation, because only they have ${names.join(', ')}. ` +

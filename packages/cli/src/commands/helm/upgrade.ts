@@ -95,8 +95,8 @@ async function applySteps(
   const { next, generated, rendering, definitions, inputs, notes } = prepared;
   const { application, secrets, values } = next.revision;
   const kept = new Set(objectsIn(rendering.kept, helm.namespace).map(titleOf));
-  const files = await withPlaceholders(job, generated.files, [...secrets.keys()]);
-  const objects = files === generated.files ? prepared.objects : objectsIn(files, helm.namespace);
+  const parsed = { files: generated.files, objects: prepared.objects };
+  const { files, objects } = await withPlaceholders(job, parsed, [...secrets.keys()]);
   const regular = objects.filter((one) => !isHook(one) && !kept.has(titleOf(one)));
   const others = objects.filter((one) => !regular.includes(one));
   const own = files.filter(({ name }) => !rendering.kept.some((one) => one.name === name));

@@ -7,6 +7,7 @@ import { keysIn, ofKind, placeOf, type Field } from './documents.ts';
 import { DIGEST, SEARCHED_BYTES_MIN } from './encodings.ts';
 import type { Flows } from './inputs.ts';
 import { matches } from './local-api.ts';
+import { masked } from './masking.ts';
 import { isWhole } from './patterns.ts';
 import { probe, type Input, type Probe } from './probes.ts';
 import type { Rendering } from './renderer.ts';
@@ -47,9 +48,10 @@ export async function refuseCopies(
 }
 
 function exposed(secret: string, field: Field, values: readonly string[]): CliError {
-  const path = values
-    .filter(({ length }) => length >= SEARCHED_BYTES_MIN)
-    .reduce((place, value) => place.replaceAll(value, '<held>'), placeOf(field));
+  const path = masked(
+    placeOf(field),
+    values.map((value) => [secret, value]),
+  );
   return new CliError('CLI_HELD_VALUE_EXPOSED', { fields: { secret, path } });
 }
 

@@ -10,10 +10,10 @@ import { splitVersion } from './discovery.ts';
 import { fieldsIn, isData, isSecret, keysIn, ofKind, placeOf, type Field } from './documents.ts';
 import { fromBase64, scramble } from './encodings.ts';
 import { matches, type Lookup } from './local-api.ts';
+import { PLACEHOLDER } from './masking.ts';
 import type { Rendering, Scenario } from './renderer.ts';
 import type { Run } from './run.ts';
 import { isSensitive } from './secrecy.ts';
-import { PLACEHOLDER } from './stored.ts';
 import { isLasting } from './untouched.ts';
 
 const PLACES_MAX = 5;

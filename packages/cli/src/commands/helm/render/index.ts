@@ -7,15 +7,14 @@ import { renderAnswered, renderFresh, type Fresh } from './answers.ts';
 import { refuseCopies, type Findings } from './copies.ts';
 import { generatedIn, type Generated } from './differences.ts';
 import { filesOf, keysIn, withFields, type Document, type Field } from './documents.ts';
-import { bytesOf, SEARCHED_BYTES_MIN } from './encodings.ts';
 import { flowsInto, refuseIgnored } from './inputs.ts';
 import { keepGenerated } from './keep.ts';
+import { masked } from './masking.ts';
 import { suppliedIn } from './probes.ts';
 import { Renderer, type Rendering } from './renderer.ts';
 import type { ChartSource, HeldOrigin, RenderedRelease, RenderRequest } from './request.ts';
 import { Run } from './run.ts';
-import { isHarmless } from './secrecy.ts';
-import { conflict, PLACEHOLDER } from './stored.ts';
+import { conflict } from './stored.ts';
 import { takeOver } from './takeover.ts';
 import { untouchedBy } from './untouched.ts';
 
@@ -122,7 +121,7 @@ async function withStoredValues(
     new Map(unchanged.map(({ id, name }) => [id, stored.get(name) ?? ''])),
   );
   const count = rendering.documents.length;
-  const notes = maskedNotes(run, rendering, findings);
+  const notes = maskedNotes(rendering, findings);
   return {
     files: filesOf(all.slice(0, count)),
     kept: filesOf(all.slice(count)),
@@ -196,18 +195,9 @@ function originsOf(
 }
 
 /** The notes can have stand-ins, and generated values that were discarded. */
-function maskedNotes(
-  { stored }: Run,
-  { notes, scenario }: Rendering,
-  { held, generated }: Findings,
-): string {
-  const answers = [...scenario.keys].filter(
-    ([name, text]) => !isHarmless(name.split('/'), text) || stored.isStandIn(name, text),
-  );
-  return generated
-    .flatMap(({ name, random }) => (held.has(name) ? random : []))
-    .concat(answers.map(([, text]) => text))
-    .filter(({ length }) => length >= SEARCHED_BYTES_MIN)
-    .flatMap((text) => [btoa(text), bytesOf(text).toString()])
-    .reduce((masked, text) => masked.replaceAll(text, `<${PLACEHOLDER}>`), notes);
+function maskedNotes({ notes, scenario }: Rendering, { held, generated }: Findings): string {
+  const parts = generated
+    .filter(({ name }) => held.has(name))
+    .flatMap(({ name, random }) => random.map((part) => [name, part] as const));
+  return masked(notes, [...parts, ...scenario.keys]);
 }

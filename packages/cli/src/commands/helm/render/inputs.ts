@@ -6,7 +6,7 @@ import { DIGEST, formsOf, SEARCHED_BYTES_MIN, withDecoded } from './encodings.ts
 import { probe, suppliedIn, type Input } from './probes.ts';
 import type { Rendering } from './renderer.ts';
 import type { Run } from './run.ts';
-import { isHarmless, isSensitive } from './secrecy.ts';
+import { isCommon, isHarmless, isSensitive } from './secrecy.ts';
 import { conflict } from './stored.ts';
 
 /** By the name of the held key. */
@@ -66,6 +66,7 @@ export async function flowsInto(
   const { request, stored } = run;
   const inputs = suppliedIn(run, rendering);
   const flows = visibleFlows(run, keys, inputs);
+  await dropCoincidences(run, rendering, keys, flows);
   const seen = new Set([...flows.values()].flat());
   const random = new Set(generated.map(({ name }) => name));
   const computed = keys.filter(
@@ -104,6 +105,31 @@ export async function flowsInto(
   for (const one of probes)
     for (const { name } of effects.get(one) ?? []) flows.get(name)?.push(one);
   return flows;
+}
+
+/** A default such as `postgres` is not the user's just because another value is the same word. */
+async function dropCoincidences(
+  run: Run,
+  rendering: Rendering,
+  keys: readonly Field[],
+  flows: Map<string, Input[]>,
+): Promise<void> {
+  const inputsOf = ({ name }: Field): readonly Input[] => flows.get(name) ?? [];
+  const isCertain = (key: Field, { path, text }: Input): boolean =>
+    (isSensitive(path, text) && !isHarmless(key.path, text)) ||
+    run.request.previousInputs.get(key.name)?.includes(path.join('.')) === true;
+  const doubtful = keys.filter(
+    (key) => isCommon(key.text) && !inputsOf(key).some((one) => isCertain(key, one)),
+  );
+  const ids = new Set(doubtful.map(({ id }) => id));
+  const probes = [...new Set(doubtful.flatMap(inputsOf))];
+  if (probes.length > PROBES_MAX) return;
+  const effects = await probe(run, rendering, probes, (all) => all.filter(({ id }) => ids.has(id)));
+  for (const key of doubtful) {
+    const mayChange = (one: Input): boolean =>
+      effects.has(one) && (effects.get(one)?.some(({ id }) => id === key.id) ?? true);
+    flows.set(key.name, inputsOf(key).filter(mayChange));
+  }
 }
 
 function isChanged({ request }: Run, { path, value }: Input): boolean {

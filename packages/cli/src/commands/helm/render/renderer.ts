@@ -12,6 +12,7 @@ import { resourcesDefinedBy, resourcesOfCluster, type Resource } from './discove
 import { documentsIn, fieldsIn, isSecret, ofKind, type Document } from './documents.ts';
 import { downloaded } from './download.ts';
 import { matches, withLocalApi, type Lookup } from './local-api.ts';
+import { masked } from './masking.ts';
 import type { ChartSource, RenderedRelease, RenderRequest } from './request.ts';
 
 /** Everything in which two renderings of one command can differ, except for chance and time. */
@@ -129,10 +130,7 @@ export class Renderer {
   require(rendering: Rendering): Rendering {
     if (rendering.failure === undefined) return rendering;
     // A chart's error message can quote what it has looked up.
-    const values = [...rendering.scenario.keys.values()].filter(({ length }) => length > 3);
-    const text = values
-      .flatMap((value) => [btoa(value), value])
-      .reduce((masked, value) => masked.replaceAll(value, '<held>'), rendering.failure);
+    const text = masked(rendering.failure, rendering.scenario.keys);
     throw this.#failed(rendering.scenario.isUpgrade ? 'upgrade' : 'install', text);
   }
 

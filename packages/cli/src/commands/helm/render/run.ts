@@ -5,7 +5,7 @@ import { documentsIn, filesOf, keysIn, type Document } from './documents.ts';
 import { contains, formsOf, SEARCHED_BYTES_MIN } from './encodings.ts';
 import type { Renderer } from './renderer.ts';
 import type { RenderRequest } from './request.ts';
-import { StoredValues } from './stored.ts';
+import { LookupValues } from './stored.ts';
 
 /** Each attempt takes about 0.1 seconds. */
 const PASSWORDS_MAX = 32;
@@ -16,7 +16,7 @@ export class Run {
   readonly job: ReleaseJob;
   readonly request: RenderRequest;
   readonly renderer: Renderer;
-  readonly stored: StoredValues;
+  readonly stored: LookupValues;
   /** The objects in the record of the current revision. */
   readonly recorded: readonly Document[];
   readonly #held = new Map<readonly Document[], ReadonlySet<string>>();
@@ -27,7 +27,7 @@ export class Run {
     this.job = job;
     this.request = request;
     this.renderer = renderer;
-    this.stored = new StoredValues(request);
+    this.stored = new LookupValues(request);
     this.recorded = documentsIn(request.previous ?? [], job.helm.namespace);
   }
 

@@ -3,6 +3,7 @@
  * files in Secrets, and repeat their parts elsewhere. Only the names tell these from passwords.
  */
 import type { Path } from './documents.ts';
+import { SEARCHED_BYTES_MIN } from './encodings.ts';
 
 const SENSITIVE =
   /pass|pwd?\b|secret|token|keys?\b|credential|cookie|salt|seed|licen[sc]e|\b(?:pin|auth|dsn)\b/;
@@ -39,6 +40,11 @@ export function isSensitive(path: Path, text: string): boolean {
   if (CREDENTIAL.test(text)) return true;
   const isReference = REFERENCE.test(wordsOf(path.join('.')));
   return SENSITIVE.test(lastOf(path)) && !isHarmless(path, text) && !isReference;
+}
+
+/** Whether a value can occur by chance: it is short, or may be a word such as `postgres`. */
+export function isCommon(text: string): boolean {
+  return text.length < SEARCHED_BYTES_MIN || /^[a-z]{1,10}$/.test(text);
 }
 
 /** Whether a configuration file or a URL uses the value as a password. */

@@ -5,11 +5,8 @@ import { CliError } from '../../../errors.ts';
 import { binaryOf, withDecoded } from './encodings.ts';
 import type { RenderRequest } from './request.ts';
 
-/** Starts the value that a held key has in Kubernetes. */
-export const PLACEHOLDER = 'held-by-witan';
-
 /** By `NAMESPACE/SECRET/KEY`, as binary strings. */
-export class StoredValues {
+export class LookupValues {
   readonly #request: RenderRequest;
   readonly #values = new Map<string, string | undefined>();
   readonly #standIns = new Map<string, string>();

@@ -9,10 +9,11 @@ import { effectsOf, generatedIn, isAnnotation, type Generated } from './differen
 import { fieldsIn, keysIn, ofKind, placeOf, withFields, type Document } from './documents.ts';
 import { DIGEST, fromBase64 } from './encodings.ts';
 import { matches } from './local-api.ts';
+import { PLACEHOLDER } from './masking.ts';
 import { fill, isBlock, isWhole, randomPartsOf, TOKEN } from './patterns.ts';
 import type { Rendering } from './renderer.ts';
 import type { Run } from './run.ts';
-import { conflict, PLACEHOLDER } from './stored.ts';
+import { conflict } from './stored.ts';
 
 const PRINTABLE = /^[ -~]+$/;
 

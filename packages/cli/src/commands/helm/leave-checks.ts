@@ -1,0 +1,71 @@
+/** What a release and other applications would lose with `witan helm leave` (I16). */
+import type { ValidatedManifest } from '@witan/manifest';
+import { withRevisions } from '../../applications/merge.ts';
+import { NO_PART, partOf, type Part } from '../../applications/parts.ts';
+import { CliError } from '../../errors.ts';
+import { callsOf } from '../../protections/mesh.ts';
+import type { Revision } from '../../revisions/revision.ts';
+import { refuseExposingShared } from '../../rollout/other-users.ts';
+import { namesIn } from '../../rollout/secrets.ts';
+import { refuseWeakenings, type Weakening } from '../../rollout/weakening.ts';
+import { isPlaceholder, liveValues } from './held.ts';
+import type { ReleaseJob } from './release.ts';
+
+/** What only an attested pod gets, by its field in the manifest. */
+const NOT_PORTABLE = {
+  encryptedVolumes: 'encrypted-volumes',
+  secrets: 'derived-secrets',
+  transitKeys: 'transit-keys',
+  brokerSecrets: 'broker-secrets',
+};
+
+/** @throws CliError CLI_PROTECTION_DROPPED, CLI_HELD_VALUE_EXPOSED, CLI_SECRETS_MISSING */
+export async function refuseLosses(
+  job: ReleaseJob,
+  { application, secrets }: Pick<Revision, 'application' | 'secrets'>,
+): Promise<void> {
+  const { session, options } = job;
+  if (session.active === undefined) return;
+  const { manifest } = session.active;
+  const part = partOf(manifest, application);
+  refuseWeakenings([...lostGrants(part), ...lostCalls(manifest, part)], options);
+  refuseExposingShared(manifest, application, [...secrets.keys()], options.exposeSecret);
+  // Another application's rules can prevent the removal, which must not fail after Helm's part.
+  withRevisions(manifest, application, { part: NO_PART, list: undefined });
+  const used = [...part.workloads.values()].flatMap((one) => namesIn(one, 'importedSecrets'));
+  const foreign = [...new Set(used)].filter((name) => isSecretKey(name) && !secrets.has(name));
+  const live = await liveValues(job, foreign);
+  const missing = foreign.filter((name) => {
+    const value = live.get(name);
+    return value === undefined || value.length === 0 || isPlaceholder(value);
+  });
+  if (missing.length === 0) return;
+  const message =
+    'the pods use held Secrets that this release does not define; let their release leave first, ' +
+    'or write the output of witan secret get into them';
+  throw new CliError('CLI_SECRETS_MISSING', message, { fields: { secrets: missing.join(', ') } });
+}
+
+/** Whether the name of an imported secret is `NAMESPACE/SECRET/KEY`. */
+function isSecretKey(name: string): boolean {
+  return name.split('/').length === 3;
+}
+
+function lostGrants({ workloads }: Part): readonly Weakening[] {
+  return [...workloads].flatMap(([name, one]) => [
+    ...Object.entries(NOT_PORTABLE)
+      .filter(([field]) => [one[field] ?? []].flat().length > 0)
+      .map(([, id]) => ({ id, text: `${name} loses access to its ${id.replace('-', ' ')}` })),
+    ...namesIn(one, 'importedSecrets')
+      .filter((secret) => !isSecretKey(secret))
+      .map((secret) => ({ id: 'imported-secrets', text: `${name} loses the secret ${secret}` })),
+  ]);
+}
+
+/** Plain pods and pods in the mesh cannot call each other. */
+function lostCalls({ mesh, workloads }: ValidatedManifest, part: Part): readonly Weakening[] {
+  const leaves = (endpoint: string): boolean => part.workloads.has(endpoint.replace(/:.*/, ''));
+  return callsOf(mesh)
+    .filter(({ from, to }) => workloads.has(from) && to.some((one) => leaves(one) !== leaves(from)))
+    .map(({ from, name }) => ({ id: 'calls', text: `${from} can no longer call ${name}` }));
+}

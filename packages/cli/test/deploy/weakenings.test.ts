@@ -1,0 +1,123 @@
+/** Rollbacks, records of 0.3.0 and `witan helm leave` drop nothing that no option names (I16). */
+import { fromUtf8, utf8 } from '@witan/core';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { partOf } from '../../src/applications/parts.ts';
+import type { Reader } from '../../src/approvals/read-values.ts';
+import type { GenerateResult } from '../../src/commands/generate/generate.ts';
+import { refuseLosses } from '../../src/commands/helm/leave-checks.ts';
+import { migrateLatest, type SignedRecord } from '../../src/commands/helm/migration.ts';
+import type { ReleaseJob } from '../../src/commands/helm/release.ts';
+import type { CliError } from '../../src/errors.ts';
+import { objectsIn } from '../../src/kubernetes/objects.ts';
+import { parseStored } from '../../src/manifests/manifest-file.ts';
+import { Revisions, type NewRevision } from '../../src/revisions/store.ts';
+import { StoredValues } from '../../src/revisions/stored-values.ts';
+import { revisionOfPart } from '../../src/rollout/recorded.ts';
+import { restoreRevision, type RestoreOptions } from '../../src/rollout/rollback.ts';
+import { unprotectedIn } from '../../src/rollout/weakening.ts';
+import { deployment, GenerateFixture } from '../support/generate-fixture.ts';
+
+const KEY = 'default/db/key';
+const SECRET = '---\napiVersion: v1\nkind: Secret\nmetadata: { name: db }\ndata: { key: "" }\n';
+
+let generated: GenerateResult;
+beforeAll(async () => {
+  const fixture = await GenerateFixture.open();
+  generated = await fixture.forRollout(deployment('web') + deployment('db'));
+  await fixture.desk.close();
+}, 60_000);
+
+/** The application `shop`, with more fields in the entries of its workloads. */
+function shop(web: object = {}, db: object = {}) {
+  const json = JSON.parse(fromUtf8(generated.merged.bytes)) as {
+    workloads: Record<string, object>;
+  };
+  const workloads = {
+    web: { ...json.workloads['web'], ...web },
+    db: { ...json.workloads['db'], ...db },
+  };
+  const manifest = parseStored(utf8(JSON.stringify({ ...json, workloads })));
+  const revisions = new Revisions('shop', { deployment: { manifest } } as Reader);
+  const first = revisionOfPart(revisions, partOf(manifest, 'shop'), generated.documents);
+  const session = { active: { manifest }, steps: { live: () => Promise.resolve([]) } };
+  const job = { session, helm: {}, options: {} } as unknown as ReleaseJob;
+  return { revisions, stored: new StoredValues(revisions, []), first, job };
+}
+
+/** The IDs for `--allow-weaker` that a stop asks for, or else its code. */
+function stopOf(result: Promise<unknown>): Promise<string> {
+  return result.then(
+    () => '',
+    ({ fields, code }: CliError) =>
+      String(fields['option'] ?? code).replaceAll('--allow-weaker ', ''),
+  );
+}
+
+describe('a rollback without objects', () => {
+  const secrets = new Map([[KEY, undefined]]);
+
+  it.each([
+    ['lacked both', '', ''],
+    ['had a plain Secret', SECRET, 'hold-secrets'],
+    ['had a plain workload', deployment('db'), 'confidential'],
+    ['does not say', undefined, 'confidential hold-secrets'],
+  ])('to a revision that %s', async (_, text, expected) => {
+    const { first, ...recorded } = shop();
+    recorded.revisions.begin({ ...first, secrets });
+    const workloads = new Map([...first.part.workloads].filter(([name]) => name === 'web'));
+    const objects = text === undefined ? undefined : objectsIn([{ name: 'a', text }], 'default');
+    const unprotected = objects && unprotectedIn(objects, new Map());
+    const earlier = { ...first, part: { ...first.part, workloads }, unprotected };
+    expect(await stopOf(restoreRevision(recorded, earlier, {}))).toBe(expected);
+  });
+
+  it('releases a value that another application uses only with --expose-secret', async () => {
+    const { first, ...recorded } = shop({}, { application: 'blog', importedSecrets: [KEY] });
+    recorded.revisions.begin({ ...first, secrets });
+    const restore = (options: RestoreOptions): Promise<string> =>
+      stopOf(
+        restoreRevision(
+          recorded,
+          { ...first, unprotected: [KEY] },
+          { holdSecrets: false, ...options },
+        ),
+      );
+    expect(await restore({})).toBe('CLI_HELD_VALUE_EXPOSED');
+    expect(await restore({ exposeSecret: [KEY] })).toBe('');
+  });
+});
+
+it.each<readonly [string, NewRevision['options'], string]>([
+  ['current', [], ''],
+  ['replayed', [], 'hold-secrets strict'],
+  ['replayed', ['--hold-secrets', '--strict'], ''],
+  ['missing', ['--hold-secrets'], 'strict'],
+])('follows a %s record of 0.3.0 with %j (I13)', async (state, options, expected) => {
+  const { first, job, ...recorded } = shop();
+  const [web = '', db = ''] = first.pods.keys();
+  const record: SignedRecord = {
+    release: 'shop',
+    namespace: 'default',
+    application: 'shop',
+    generation: 1,
+    revision: 1,
+    previous: 1,
+    pods: { web, db: state === 'current' ? db : 'retired' },
+    options: [],
+    hasValues: false,
+  };
+  const stored = state === 'missing' ? undefined : record;
+  recorded.revisions.begin(await migrateLatest(job, recorded, first, stored));
+  expect(await stopOf(restoreRevision(recorded, { ...first, options }, {}))).toBe(expected);
+});
+
+it.each([
+  [[], ''],
+  [['api-key'], 'imported-secrets'],
+  [[KEY], 'CLI_SECRETS_MISSING'],
+])('checks a release that leaves with the secrets %j', async (importedSecrets, expected) => {
+  const { job } = shop(importedSecrets.length === 0 ? {} : { importedSecrets });
+  expect(await stopOf(refuseLosses(job, { application: 'shop', secrets: new Map() }))).toBe(
+    expected,
+  );
+});
