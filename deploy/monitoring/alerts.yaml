@@ -156,3 +156,23 @@ spec:
               {{ $labels.pod }} goes on by itself once its volume has room. Enlarge it, and do not
               restart the replica. Where a majority waits, the cluster takes no changes and issues
               no certificates.
+        - alert: WitanLimitNear
+          expr: witan_limit_used / witan_limit_max >= 0.8
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: A resource is at 80% of its limit.
+            description: >-
+              {{ $labels.resource }} is at {{ $value | humanizePercentage }} on {{ $labels.pod }}.
+              `witan doctor` says how to make room.
+        - alert: WitanLimitReached
+          expr: witan_limit_used / witan_limit_max >= 0.95
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: A resource is at 95% of its limit.
+            description: >-
+              {{ $labels.resource }} is at {{ $value | humanizePercentage }} on {{ $labels.pod }}.
+              Requests that need more are about to be refused. `witan doctor` says how to make room.

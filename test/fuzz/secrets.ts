@@ -6,6 +6,8 @@ import {
   decodeReadAction,
   decodeRevision,
   encodeRevision,
+  decodeUnusedItems,
+  UNUSED_ITEMS,
   READ_CHANGE,
   secretChangeOfText,
   secretChangeText,
@@ -71,5 +73,8 @@ function revisionTargets(): readonly Target[] {
     target(decodeRevision, encodeRevision, revision.record),
     target(decodeAttachments, (one) => field.encode(field.trailing(ATTACHMENTS), one), revision),
     target(decodeReadAction, (one) => READ_CHANGE.toMessage(one), read),
+    target(decodeUnusedItems, (one) => field.encode(UNUSED_ITEMS, one), [
+      { kind: 'volume', name: 'db/data/0', version: 1 },
+    ]),
   ];
 }

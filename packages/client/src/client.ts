@@ -7,6 +7,7 @@ import type {
   Receipt,
   Transition,
   Attachments,
+  UnusedItem,
   ValueRef,
 } from '@witan/manifest';
 import { NO_TRANSITION } from '@witan/manifest';
@@ -71,6 +72,7 @@ import { CallRunner, PIN, type Keep, type Operation } from './runner/call-runner
 import {
   checkRecipient,
   fetchSecrets,
+  fetchUnused,
   sendSecretChange,
   type ChangeSecretsRequest,
   type SecretList,
@@ -184,6 +186,8 @@ export interface Client extends PodClient {
   changeVolume(request: ChangeVolumeRequest): Promise<void>;
   /** Lists the names and versions of imported secrets. */
   listSecrets(): Promise<SecretList>;
+  /** The values, volumes and transit keys that no workload uses. Approve a `purge` to delete them. */
+  listUnused(): Promise<readonly UnusedItem[]>;
   /** Sets or deletes imported secrets. Values are sent only to the cluster that is pinned. */
   changeSecrets(request: ChangeSecretsRequest): Promise<void>;
   /** Documents of revisions, also proposed ones, for any one owner. Missing ones are left out. */
@@ -403,6 +407,10 @@ class CoordinatorClient extends PodCalls implements Client {
 
   listSecrets(): Promise<SecretList> {
     return this.#calls.run(fetchSecrets);
+  }
+
+  listUnused(): Promise<readonly UnusedItem[]> {
+    return this.#calls.run(fetchUnused);
   }
 
   changeSecrets(request: ChangeSecretsRequest): Promise<void> {

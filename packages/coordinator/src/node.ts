@@ -50,7 +50,7 @@ import {
 import { RefusedAttestations } from './evidence/refused.ts';
 import { channelLog } from './monitoring/channel-log.ts';
 import { eventLog } from './monitoring/event-log.ts';
-import { replicaGauges } from './monitoring/gauges.ts';
+import { observeLimits, replicaGauges } from './monitoring/gauges.ts';
 import type { OperatorsPort } from './monitoring/http-server.ts';
 import { viewOf, type ReplicaView } from './monitoring/view.ts';
 import { attestedPeers } from './peers/attested-peers.ts';
@@ -255,6 +255,7 @@ class Wiring {
   #observeGauges(): void {
     const { counters } = this.#options;
     counters.observe(() => replicaGauges(this.#services, this.#volume.isWaiting));
+    observeLimits(this.#services);
     counters.observe(() => sealingGauges(this.#sealing?.state()));
     counters.observe(() => floorGauges(this.#floor?.state()));
   }
@@ -391,6 +392,10 @@ class Wiring {
       signing: this.#signing,
       revocationsOf: rememberRevocations(systemClock),
       trustWatch: this.#trustWatch,
+      connections: () => ({
+        used: this.#server.connections().length,
+        limit: this.#capacity.connectionsMax,
+      }),
       oldPods: new OldPods(),
       calls: new CallStore({
         mesh: () => this.#active.manifest?.mesh,

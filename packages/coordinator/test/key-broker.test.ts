@@ -54,7 +54,7 @@ async function brokerWith(names: readonly string[], gpus?: GpuVendor) {
     manifest,
     epoch: 1,
     head: '1'.repeat(64),
-    rotations: { records: [] as unknown[], seeds: { number: 1 } },
+    rotations: { count: 0, seeds: { number: 1 } },
     secrets: { get: () => ({ version: 1, value: utf8('value') }) },
   };
   const host = { nowMs: Date.now(), onRead: (): unknown => undefined };
@@ -102,7 +102,7 @@ type Broker = Awaited<ReturnType<typeof brokerOf>>;
 const CHANGES: readonly (readonly [string, (broker: Broker) => unknown])[] = [
   ['a manifest update', ({ machine }) => (machine.head = '2'.repeat(64))],
   ['a recovery', ({ machine }) => (machine.epoch = 2)],
-  ['a rotation step', ({ machine }) => machine.rotations.records.push({})],
+  ['a rotation step', ({ machine }) => (machine.rotations.count += 1)],
 ];
 
 it.each<(typeof CHANGES)[number]>([

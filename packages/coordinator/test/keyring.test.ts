@@ -73,3 +73,25 @@ describe('the keyring of a Coordinator', () => {
     expect(generations.current).toBe(0);
   });
 });
+
+it('starts generations past the cap of 0.3.0, in a list of constant size (I17)', () => {
+  const { ring, list, generations } = keyring();
+  const fill = (count: number): Uint8Array => {
+    while (generations.current < count) generations.begin(SealingGenerations.draw());
+    return list.seal();
+  };
+  const [oldList, oldCommand] = [fill(1), ring.sealCommand(utf8('old'))];
+  expect(list.isNearCap).toBe(false);
+  fill(10_000);
+  expect(list.isNearCap).toBe(true);
+  expect(list.take(list.begin(1), true)?.generation).toBe(10_000);
+  expect(list.take(list.begin(2), false)?.generation).toBe(10_001);
+  expect(fill(11_100).byteLength).toBe(fill(12_000).byteLength);
+  const newcomer = keyring();
+  for (const sealed of [list.seal(), oldList]) newcomer.list.open(sealed);
+  const begin = list.begin(3);
+  for (const one of [list, newcomer.list]) expect(one.take(begin)?.generation).toBe(12_001);
+  expect(newcomer.ring.openCommand(ring.sealCommand(utf8('new')))).toEqual(utf8('new'));
+  expect(newcomer.ring.openCommand(oldCommand)).toEqual(utf8('old'));
+  expect(newcomer.generations.encode().equals(generations.encode())).toBe(true);
+});

@@ -78,6 +78,33 @@ const FAULTS: readonly (readonly [string, Metrics, string, readonly string[]])[]
     ['WitanVolumeFillsUp'],
   ],
   [
+    'a resource at 79% of its limit',
+    {
+      witan_limit_used: ['1x180', '79x180', '1x180'],
+      witan_limit_max: ['100x180', '100x180', '100x180'],
+    },
+    '16m',
+    [],
+  ],
+  [
+    'a resource at 80% of its limit',
+    {
+      witan_limit_used: ['1x180', '80x180', '1x180'],
+      witan_limit_max: ['100x180', '100x180', '100x180'],
+    },
+    '16m',
+    ['WitanLimitNear'],
+  ],
+  [
+    'a resource at 95% of its limit',
+    {
+      witan_limit_used: ['1x180', '95x180', '1x180'],
+      witan_limit_max: ['100x180', '100x180', '100x180'],
+    },
+    '16m',
+    ['WitanLimitNear', 'WitanLimitReached'],
+  ],
+  [
     'a journal that waits for room',
     { witan_journal_waiting: ['0x180', '1x180', '0x180'] },
     '2m',

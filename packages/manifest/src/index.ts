@@ -50,6 +50,7 @@ export type { ChangeType } from './approvals/change-type.ts';
 export * from './approvals/changes.ts';
 export * from './approvals/jws.ts';
 export * from './approvals/manifest-change.ts';
+export * from './approvals/purge.ts';
 export * from './approvals/read-change.ts';
 export * from './approvals/rotation.ts';
 export * from './approvals/secret-change.ts';

@@ -38,7 +38,7 @@ export const IMPORTED_PER_WORKLOAD_MAX: number = 256;
 export const IMPORTED_BYTES_PER_WORKLOAD_MAX: number = 4 * 1024 * 1024;
 /** Total size of a cluster's imported secrets. */
 export const IMPORTED_BYTES_MAX: number = 32 * 1024 * 1024;
-/** Names of imported secrets in the lifetime of a cluster, including deleted ones. */
+/** Records of imported secrets. */
 export const IMPORTED_NAMES_MAX: number = 32_768;
 /** Secrets that one change sets or deletes. */
 export const SECRETS_PER_CHANGE_MAX: number = 100;
@@ -58,6 +58,12 @@ export const DOCUMENT_BYTES_MAX: number = 1024 * 1024;
 export const CONTENT_OVERHEAD_BYTES: number = 512;
 /** Total size of the documents and held values that one manifest update adds. */
 export const ATTACHMENTS_BYTES_MAX: number = 9 * 1024 * 1024;
+/** Values, volumes and transit keys that one change purges. */
+export const PURGE_ITEMS_MAX: number = 256;
+/** Latest rotation steps that are stored with their approvals. */
+export const ROTATIONS_KEPT_MAX: number = 4096;
+/** Latest slot changes that are stored. */
+export const SLOT_CHANGES_KEPT_MAX: number = 1024;
 /** Values that one request reads or compares. */
 export const VALUES_PER_READ_MAX: number = 256;
 /** How long an owner may read values after the other owners have approved it. */

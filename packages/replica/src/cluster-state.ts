@@ -10,7 +10,13 @@ import {
   type Secret,
   type Slices,
 } from '@witan/core';
-import { StateMachine, type ApplyResult, type StateMachineOptions } from '@witan/state-machine';
+import {
+  isPruningDue,
+  PRUNING_SINCE,
+  StateMachine,
+  type ApplyResult,
+  type StateMachineOptions,
+} from '@witan/state-machine';
 import type { Configuration, StateSubscriber } from './engine/consensus-engine.ts';
 import { ReplicaError } from './errors.ts';
 import type { PeerIdentity } from './identity.ts';
@@ -44,7 +50,7 @@ export interface ClusterStateOptions {
   readonly keyring: Keyring;
   readonly crypto: Crypto;
   /** Applies a command that starts a generation of sealing keys. Returns false for any other. */
-  readonly takeGeneration: (command: Uint8Array) => boolean;
+  readonly takeGeneration: (command: Uint8Array, isCapped: boolean) => boolean;
   /** Seeds that may have been activated before an incoming snapshot was taken. */
   readonly candidates: () => readonly Secret[];
   /** The number of the newest seed held. Absent where no leader sends snapshots. */
@@ -80,6 +86,12 @@ export class ClusterState implements StateSubscriber<CommandOutcome> {
 
   get machine(): StateMachine {
     return this.#machine;
+  }
+
+  /** The state version that keeps this cluster from reaching a limit by age (I17), or 0. */
+  get wantedVersion(): number {
+    const isDue = isPruningDue(this.#machine) || this.#options.keyring.generations.isNearCap;
+    return isDue === true ? PRUNING_SINCE : 0;
   }
 
   apply(index: number, command: Uint8Array): CommandOutcome {
@@ -181,7 +193,7 @@ export class ClusterState implements StateSubscriber<CommandOutcome> {
       this.#machine.advance(index);
       return { kind: 'unreadable' };
     }
-    if (this.#options.takeGeneration(plaintext)) {
+    if (this.#options.takeGeneration(plaintext, this.#machine.versions.inUse < PRUNING_SINCE)) {
       this.#machine.advance(index);
       return { kind: 'rekeyed' };
     }

@@ -13,7 +13,7 @@ import {
   type Sha256Hex,
   type SlotName,
 } from '@witan/core';
-import { StateMachine, type RotationRecord } from '@witan/state-machine';
+import { StateMachine } from '@witan/state-machine';
 import {
   ClusterState,
   openState,
@@ -192,9 +192,9 @@ export class Cluster implements MessageOrigin {
 
   /** Whether the epoch began with a possibly outdated manifest that owners have not confirmed. */
   get isUnconfirmed(): boolean {
-    const isConfirmation = ({ step }: RotationRecord): boolean =>
-      step.target === 'confirm' && step.recovery === this.recoveryHash;
-    return this.#beganUnconfirmed && !this.state.machine.rotations.records.some(isConfirmation);
+    if (!this.#beganUnconfirmed) return false;
+    const step = this.state.machine.rotations.stepOf('confirm')?.step;
+    return step?.target !== 'confirm' || step.recovery !== this.recoveryHash;
   }
 
   custodyRules(): CustodyRules {
@@ -424,7 +424,7 @@ export class Cluster implements MessageOrigin {
         keyring: this.#keyring,
         crypto,
         machine: machineOptions,
-        takeGeneration: (command) => this.#rekeying.take(command),
+        takeGeneration: (command, isCapped) => this.#rekeying.take(command, isCapped),
         candidates: () => this.seeds.candidates,
         activeSeed: () => this.seeds.current.number,
         alignSeeds: (now) => {
@@ -586,7 +586,7 @@ export class Cluster implements MessageOrigin {
       if (role === 'leader') void this.#claim();
       return;
     }
-    if (role === 'leader') void this.versions.tick();
+    if (role === 'leader') void this.versions.tick(this.state.wantedVersion);
     if (role === 'leader' && configuration.votersOutgoing.length === 0) {
       void this.#rekeying.tick(this.state.machine.appliedIndex, this.#proposeOwn);
       void this.seedRotation.tick();

@@ -143,3 +143,13 @@ describe('a state version', () => {
     expect(gate.versionOf(stranger)).toBeUndefined();
   });
 });
+
+it('activates a wanted version by itself, once every member supports it (I17)', async () => {
+  const office = new Office();
+  await office.gate.tick(1);
+  office.hearAll();
+  await office.gate.tick();
+  expect(office.proposed).toEqual([]);
+  await office.gate.tick(1);
+  expect(office.proposed).toMatchObject([{ kind: 'use-version', version: 1 }]);
+});

@@ -43,7 +43,7 @@ export {
   type VersionsView,
 } from './state/commands/versions.ts';
 export * from './state/view.ts';
-export { usageOf, type Usage } from './state/usage.ts';
+export { isPruningDue, usageOf, type Usage } from './state/usage.ts';
 export {
   isHeldBy,
   mayCreate,
@@ -61,6 +61,8 @@ export type { SecretRecord, SecretsView } from './state/tables/secret-table.ts';
 export { findContent, findValue } from './state/revisions/content.ts';
 export { revisionsInUse, secretsOfPod } from './state/revisions/secrets.ts';
 export { isGranted, readNumber } from './state/commands/grant-read.ts';
-export { transitKeyOf } from './state/commands/transit-keys.ts';
+export { transitKeyOf, transitSaltOf } from './state/commands/transit-keys.ts';
+export { unusedItems } from './state/commands/purge.ts';
+export { forgottenVersion, nextSecretVersion } from './state/tables/deleted-secrets.ts';
 
 export { SLOTS_MAX, type ProposedAction } from '@witan/manifest';

@@ -30,6 +30,8 @@ export const ISSUED_WITNESSES: number = 1024;
 export const LOG_LEAVES_KEPT_MAX: number = 524_288;
 /** Total size of the stored leaves. */
 export const LOG_LEAVES_BYTES_MAX: number = 128 * 1024 * 1024;
+/** Total size of the owners' changes among earlier leaves, with their proofs. */
+export const LOG_ARCHIVE_BYTES_MAX: number = 32 * 1024 * 1024;
 /** Size of the measurement in a workload's evidence. */
 export const MEASUREMENT_BYTES_MAX: number = 64;
 /** Length of a certificate's serial number in bytes. */
@@ -38,7 +40,17 @@ export const SERIAL_BYTES: number = 16;
 export const CERTIFICATE_BYTES_MAX: number = 16 * 1024;
 /** Size of a DER SubjectPublicKeyInfo. */
 export const PUBLIC_KEY_BYTES_MAX: number = 1024;
-/** Number of rotation steps in the lifetime of a cluster. */
+/** The state version from which old rotation steps, slot changes and deleted names are pruned. */
+export const PRUNING_SINCE: number = 5;
+/** Records of deleted secrets, and of erased volumes, that stay while their table has room. */
+export const DELETED_KEPT_MAX: number = 1024;
+/** Time that owners have to accept the volumes whose records a recovery has lost. */
+export const LOST_VOLUMES_GRACE_MS: number = 30 * 24 * 60 * 60 * 1000;
+/** Number of secrets and CAs whose versions come from pruned rotation steps. */
+export const ROTATED_NAMES_MAX: number = 16_384;
+/** Number of root CA rotations. Clients follow this many links from the root that they pinned. */
+export const ROOT_LINKS_MAX: number = 4096;
+/** Number of rotation steps before `PRUNING_SINCE`. */
 export const ROTATIONS_MAX: number = 4096;
 /** Number of certificates in one rotation step. */
 export const ROTATION_CERTIFICATES_MAX: number = 2;
@@ -65,9 +77,9 @@ export const READ_GRANTS_MAX: number = 4096;
 export const COMPARISON_MISSES_MAX: number = 64;
 /** Length of an encrypted volume's key. */
 export const VOLUME_KEY_BYTES: number = 32;
-/** Number of volume names in the lifetime of a cluster, including erased volumes. */
+/** Number of volume records. */
 export const VOLUME_RECORDS_MAX: number = 65_536;
-/** Number of slot changes in the lifetime of a cluster. */
+/** Number of slot changes before `PRUNING_SINCE`. */
 export const SLOT_CHANGES_MAX: number = 1024;
 /** Total number of voters, outgoing voters and learners. */
 export const MEMBERS_MAX: number = 256;

@@ -27,6 +27,7 @@ import {
   type SignedTransition,
   type ValidatedManifest,
 } from '@witan/manifest';
+import { AUDIT_ARCHIVE } from './state/tables/audit-archive.ts';
 import { AuditLog, type AuditLogView } from './state/tables/audit-log.ts';
 import type { MutableState } from './state/commands/command-type.ts';
 import { STATE_VERSION } from './state/commands/commands.ts';
@@ -92,6 +93,7 @@ export class StateMachine implements StateView {
     const { stateVersion = STATE_VERSION } = options;
     const volumes = parts.sections.table(VOLUMES);
     const secrets = parts.sections.table(SECRETS);
+    parts.log.archive = parts.sections.table(AUDIT_ARCHIVE);
     this.revisions = parts.sections.table(REVISIONS);
     this.secrets = new CurrentSecrets(secrets, this.revisions);
     this.#parts = { ...parts, volumes, secrets, unrenewed: this.#unrenewed, stateVersion };
@@ -342,7 +344,7 @@ export class StateMachine implements StateView {
   }
 
   #record(leaves: readonly LogLeaf[]): void {
-    for (const leaf of leaves) this.#parts.log.append(leaf);
+    for (const leaf of leaves) this.#parts.log.append(leaf, this.versions.inUse);
   }
 
   /** Skips an empty log entry. */

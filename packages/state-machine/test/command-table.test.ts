@@ -24,6 +24,7 @@ import {
 import { RESULT_TYPES } from '../src/state/results.ts';
 import { Sections, type Section, type TableSection } from '../src/encoding/sections.ts';
 import { nodeCrypto as crypto } from '../testing/support.ts';
+import { AUDIT_ARCHIVE } from '../src/state/tables/audit-archive.ts';
 import { REVISIONS } from '../src/state/tables/revision-table.ts';
 import { SecretTable } from '../src/state/tables/secret-table.ts';
 
@@ -47,7 +48,14 @@ const parseManifest = rememberingParser({
 it.each([
   ['commands', [...COMMAND_TYPES, ...EXTENDED_COMMANDS].map(({ tag }) => tag)],
   ['results', RESULT_TYPES.flatMap(({ tag }) => tag ?? [])],
-  ['sections', [REVISIONS.tag, ...COMMAND_TYPES.flatMap(({ section }) => section?.tag ?? [])]],
+  [
+    'sections',
+    [
+      REVISIONS.tag,
+      AUDIT_ARCHIVE.tag,
+      ...COMMAND_TYPES.flatMap(({ section }) => section?.tag ?? []),
+    ],
+  ],
 ])('has no tag twice among %s', (_, tags) => {
   expect(tags).toEqual([...new Set(tags)]);
 });

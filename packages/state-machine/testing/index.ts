@@ -23,6 +23,7 @@ export {
   setManifest,
   type State,
 } from './support.ts';
+export { AuditArchive } from '../src/state/tables/audit-archive.ts';
 export { AuditLog } from '../src/state/tables/audit-log.ts';
 export { LeafWindow } from '../src/state/tables/leaf-window.ts';
 export * from './revisions.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { secretCommitment, type SecretChange } from '@witan/manifest';
 import { nodeCrypto, type TestKey } from '@witan/manifest/testing';
 import type { ChangeSecretsCommand } from '../src/state/commands/change-secrets.ts';
-import { contentOf, requestKey, type StateView } from '../src/index.ts';
+import { contentOf, nextSecretVersion, requestKey, type StateView } from '../src/index.ts';
 import { CLOCK_MS, jwsApproval } from './approvals.ts';
 import { owner } from './support.ts';
 
@@ -14,7 +14,7 @@ export function setSecrets(
   by: readonly TestKey[] = [owner],
 ): ChangeSecretsCommand {
   const names = Object.keys(given).toSorted();
-  const secrets = names.map((name) => ({ name, version: view.secrets.get(name).version + 1 }));
+  const secrets = names.map((name) => ({ name, version: nextSecretVersion(view, name) }));
   const values = names.map((name) => new Uint8Array(Buffer.from(given[name] ?? '')));
   const content = { salt: new Uint8Array(randomBytes(32)), values };
   const commitment = secretCommitment(secrets, content, nodeCrypto);

@@ -163,7 +163,7 @@ export function changeSlots(
 ): ChangeSlotsCommand {
   const { by = [owner], subject, ...rest } = change;
   const to = names.map(slotName);
-  const number = view.slotChanges.length;
+  const number = view.slotChanges.at(-1)?.number ?? 0;
   const data = slotChangeBytes({
     clusterId: cluster,
     epoch: view.epoch,
@@ -197,7 +197,7 @@ export function rotate(
   const { by = [owner], subject, ...rest } = change;
   const step = rotationOfText(words);
   if (step === undefined) throw new Error(words);
-  const number = view.rotations.records.length;
+  const number = view.rotations.count;
   const place = { clusterId: cluster, epoch: view.epoch, previousTransition: view.head, number };
   const data = rotationBytes({ ...place, step, ...subject });
   const count = Object.entries({

@@ -146,10 +146,13 @@ export const METRICS = {
     kind: 'counter',
     help: "Owners' changes of imported secrets submitted through this replica.",
   },
-  revision_bytes: {
+  limit_used: {
     kind: 'gauge',
-    help: "Size of the applications' revisions in bytes, in steps of 64 KiB. The limit is 128 MiB.",
+    labels: ['resource'],
+    help: 'Current size of a limited resource.',
   },
+  limit_max: { kind: 'gauge', labels: ['resource'], help: 'Maximum size of a limited resource.' },
+  purges: { kind: 'counter', help: 'Deletions of unused data completed through this replica.' },
   secret_read_grants: {
     kind: 'counter',
     help: 'Approvals to read values that were completed through this replica.',

@@ -38,6 +38,7 @@ export class Metrics {
   /** By name, then by labels in exposition format. */
   readonly #series = new Map<string, Map<string, Series>>();
   readonly #gauges: (() => GaugeValues)[] = [];
+  readonly #labelled = new Map<GaugeName, () => Iterable<readonly [string, number]>>();
 
   /** @param by a non-negative integer */
   count(name: CounterName, by: number = 1, labels: readonly string[] = []): void {
@@ -73,6 +74,11 @@ export class Metrics {
     this.#gauges.push(read);
   }
 
+  /** @param read returns the series of a gauge with one label; called for each exposition */
+  observeEach(name: GaugeName, read: () => Iterable<readonly [string, number]>): void {
+    this.#labelled.set(name, read);
+  }
+
   /** The total of each counter, and the gauges that have a value now; in the table's order. */
   snapshot(): Readonly<Record<string, number>> {
     const gauges = this.#gauges.reduce<GaugeValues>((all, read) => ({ ...all, ...read() }), {});
@@ -95,6 +101,10 @@ export class Metrics {
   exposition(): string {
     const lines: string[] = [];
     const values = this.snapshot();
+    for (const [name, read] of this.#labelled) {
+      this.#series.delete(name);
+      for (const [label, value] of read()) this.#seriesOf(name, [label]).sum = value;
+    }
     for (const [name, row] of Object.entries(rows)) {
       const exposed = exposedName(name, row);
       const samples =

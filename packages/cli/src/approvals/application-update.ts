@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ClientError, type SettledDeployment } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
+import { removeWithData } from './purge.ts';
 import { submit, type UpdateOptions, type Updated } from './submit.ts';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
@@ -80,12 +81,16 @@ function settledList({ applications }: ValidatedManifest, name: string): Revisio
   return list && { current: list.current, revisions: list.revisions };
 }
 
-/** Removes an application's workloads and Services. Its secrets and volumes stay in the cluster. */
+/** Removes an application's workloads and Services. Its data stays without `deleteData`. */
 export function removeApplication(
   context: CommandContext,
   application: string,
-  options: UpdateOptions & { readonly keepsRevisions?: boolean },
+  options: UpdateOptions & { readonly keepsRevisions?: boolean; readonly deleteData?: boolean },
 ): Promise<Updated> {
+  if (options.deleteData === true) {
+    const remove = () => removeApplication(context, application, { ...options, deleteData: false });
+    return removeWithData(context, application, options, remove);
+  }
   return change(context, options, ({ deployment: { manifest: active } }) => {
     if (!active.applications.has(application)) existingPart(active, application);
     const list = options.keepsRevisions === true ? settledList(active, application) : undefined;

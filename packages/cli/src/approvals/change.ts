@@ -6,6 +6,8 @@ import {
   approvalBytes,
   changeTypeOf,
   diffManifests,
+  itemText,
+  PURGE_CHANGE,
   READ_CHANGE,
   READ_GRANT_HOURS,
   rotationBytes,
@@ -20,6 +22,7 @@ import {
   type RotationStep,
   type SecretChange,
   type SecretContent,
+  type UnusedItem,
   type ValidatedManifest,
   type VolumeChange,
 } from '@witan/manifest';
@@ -214,6 +217,23 @@ export function readChange(deployment: SettledDeployment, action: ReadAction): C
     note: lines,
     json: { change: READ_CHANGE.summary(action, nodeCrypto) },
     done,
+  });
+}
+
+export function purgeChange(deployment: SettledDeployment, items: readonly UnusedItem[]): Change {
+  const { clusterId, epoch, transitionHash: previousTransition } = deployment;
+  const position = { clusterId, epoch, previousTransition };
+  const action = { kind: 'purge', items } as const;
+  const lines =
+    items.map((item) => `  delete      ${itemText(item)}\n`).join('') +
+    '  effect      The values, and the data that the keys encrypt, are lost for good.\n';
+  const content = PURGE_CHANGE.signedBytes(action, { ...position, slots: [] }, nodeCrypto);
+  return changeOf(position, content, {
+    action,
+    summary: `Approval to delete unused data.\n${numberedText(position)}${lines}`,
+    note: lines,
+    json: { change: PURGE_CHANGE.summary(action, nodeCrypto) },
+    done: `Deleted items: ${items.length}`,
   });
 }
 

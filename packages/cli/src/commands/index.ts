@@ -21,6 +21,7 @@ import { JWKS_COMMANDS } from './jwks/command.ts';
 import { MANIFEST_COMMANDS } from './manifest/command.ts';
 import { OWNER_COMMANDS } from './owner/command.ts';
 import { POLICY_COMMANDS } from './policy/command.ts';
+import { PURGE_COMMANDS } from './purge/command.ts';
 import { RECOVERY_COMMANDS } from './recovery/command.ts';
 import { ROTATE_COMMANDS } from './rotate/command.ts';
 import { SECRET_COMMANDS } from './secret/command.ts';
@@ -53,6 +54,7 @@ export const COMMANDS: readonly Definition[] = [
   ...MANIFEST_COMMANDS,
   ...OWNER_COMMANDS,
   ...POLICY_COMMANDS,
+  ...PURGE_COMMANDS,
   ...RECOVERY_COMMANDS,
   ...ROTATE_COMMANDS,
   ...SECRET_COMMANDS,

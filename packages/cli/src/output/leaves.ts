@@ -85,7 +85,7 @@ export function describeReach(
       ? `None of the ${head.size} entries was read.`
       : `${part} was checked against ${root}, so none is missing.`;
   const before = isPruned
-    ? ` Entries before ${from} have been pruned.`
+    ? ` Entries before ${from} have been pruned. Any that are shown were proved one by one.`
     : from > 0
       ? ` Entries before ${from} were not read.`
       : '';

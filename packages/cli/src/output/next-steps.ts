@@ -1,6 +1,7 @@
 /** One-line hints printed after an error. */
 import { CodedError, type ErrorFields } from '@witan/core';
 import { CliError } from '../errors.ts';
+import { limitStepOf } from './limit-steps.ts';
 
 const TUNNEL_STEP =
   'check the addresses; kubectl port-forward stays connected to one pod, even with svc/NAME, so ' +
@@ -48,7 +49,7 @@ export function stepOf(error: unknown): string {
   if (error.fields['remoteCode'] === 'LEAF_UNKNOWN') return NO_ENTRY_STEP;
   if (error.fields['remoteCode'] === 'QUORUM_WOULD_BE_LOST') return QUORUM_STEP;
   const code = String(error.code);
-  return unreachableStep(code, error.fields) ?? error.nextStep ?? '';
+  return limitStepOf(error.fields) ?? unreachableStep(code, error.fields) ?? error.nextStep ?? '';
 }
 
 function nearestOf(error: unknown): string {

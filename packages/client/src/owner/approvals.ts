@@ -2,6 +2,7 @@
 import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import {
   decodeReadAction,
+  decodeUnusedItems,
   isTransitionSignatureValid,
   secretChangeOfText,
   VOLUME_CHANGE_CHARS_MAX,
@@ -9,6 +10,7 @@ import {
   type Attachments,
   type ChangeKind,
   type ProposedAction,
+  type PurgeAction,
   type ReadAction,
   type SecretChange,
   type ValidatedManifest,
@@ -23,7 +25,7 @@ import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
 import { checkListed, type AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { ClientError } from '../errors.ts';
-import { digestFromWire, plainText, transitionFromWire } from '../wire.ts';
+import { digestFromWire, plainText, read as readPart, transitionFromWire } from '../wire.ts';
 
 /** The change that an owner approves. The SDK takes a parsed manifest, and slots as strings. */
 export type ApprovedAction =
@@ -77,7 +79,8 @@ export interface PendingChange {
     /** A change of an encrypted volume, as text. */
     | { readonly kind: 'volume'; readonly number: number; readonly change: string }
     | { readonly kind: 'secrets'; readonly change: SecretChange }
-    | ReadAction;
+    | ReadAction
+    | PurgeAction;
   /** Includes expired approvals. */
   readonly approvals: readonly { readonly owner: Sha256Hex; readonly expiresMs: number }[];
   readonly withdrawnBy: readonly Sha256Hex[];
@@ -223,6 +226,10 @@ const LISTINGS: {
     const fields = { part: 'proposal', expected: 'a change of secrets', found: plain(secrets) };
     throw new ClientError('CLIENT_ANSWER_MALFORMED', fields);
   },
+  purge: ({ purge }) =>
+    purge.byteLength === 0
+      ? undefined
+      : { kind: 'purge', items: readPart('proposal', () => decodeUnusedItems(purge)) },
   read({ read }) {
     try {
       return read.byteLength === 0 ? undefined : decodeReadAction(read);

@@ -9,6 +9,8 @@ import {
   leafHash,
   ManifestError,
   MerkleLog,
+  openSparse,
+  ROUTINE_KINDS,
   verifyConsistency,
   verifyFrontier,
   verifyReceipt,
@@ -19,6 +21,7 @@ import {
   type TreeHead,
 } from '@witan/manifest';
 import { AuditService } from '@witan/protocol';
+import { RemoteError } from '@witan/transport';
 import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
@@ -51,7 +54,10 @@ export interface LeafRange {
    * The log must extend that head.
    */
   readonly sinceSeen?: boolean;
-  /** Leaves of other kinds are verified too, but omitted. */
+  /**
+   * Leaves of other kinds are verified too, but omitted. Without `issuance`, `release` and
+   * `membership`, the result also has the owners' changes from the pruned part of the range.
+   */
   readonly kinds?: readonly LeafKind[];
 }
 
@@ -59,7 +65,7 @@ export interface LeafRange {
 export interface FetchedLeaves {
   /** All leaves of the part, or those of the kinds asked for. */
   readonly leaves: readonly NumberedLeaf[];
-  /** The first leaf that was checked. */
+  /** No leaf from here on is missing. Earlier ones are proved one by one. */
   readonly from: number;
   /** Whether requested leaves before `from` have been pruned. */
   readonly isPruned: boolean;
@@ -113,7 +119,18 @@ export async function fetchLeaves(
   const { connection } = attempt;
   const reader = new LeafReader(attempt, anchors, crypto);
   const { seen, from, to: end } = await reader.locate(range);
-  const part = await reader.read(from, end, new Set(range.kinds ?? LEAF_KINDS));
+  const kinds = new Set(range.kinds ?? LEAF_KINDS);
+  const wantsArchive = !ROUTINE_KINDS.some((kind) => kinds.has(kind));
+  const simulated = connection.peer.claims?.claims.simulated === true;
+  const part = await reader.read(from, end, kinds).catch((error: unknown) => {
+    const isPruned = error instanceof RemoteError && error.detail?.code === 'MERKLE_PRUNED';
+    if (isPruned && wantsArchive && seen === undefined) return undefined;
+    throw error;
+  });
+  if (part === undefined) {
+    const archived = await reader.readArchive(from, end, kinds);
+    return { ...archived, from: end, isPruned: true, to: end, simulated };
+  }
   const { mark, head } = await reader.vouchFor(part);
   if (seen !== undefined && part.from !== seen.size) {
     await checkLogContinues(attempt, seen, crypto);
@@ -122,11 +139,12 @@ export async function fetchLeaves(
       verifyFrontier(seen, part.frontier, crypto);
     });
   }
-  const simulated = connection.peer.claims?.claims.simulated === true;
   const isPruned = part.from > from;
   const to = part.root.size;
-  const { leaves, from: first } = part;
-  return { leaves, from: first, isPruned, to, head, mark, simulated };
+  const archived =
+    isPruned && wantsArchive ? await reader.readArchive(from, part.from, kinds) : undefined;
+  const leaves = [...(archived?.leaves ?? []), ...part.leaves];
+  return { leaves, from: part.from, isPruned, to, head, mark, simulated };
 }
 
 /** A contiguous range of the log. */
@@ -196,6 +214,31 @@ class LeafReader {
     return { from: begin, frontier, leaves, root: log.head(), vouched: whole };
   }
 
+  /** Reads the owners' changes among pruned leaves. Replicas up to 0.3.0 have none. */
+  async readArchive(
+    from: number,
+    to: number,
+    kinds: ReadonlySet<LeafKind>,
+  ): Promise<Pick<FetchedLeaves, 'leaves' | 'mark' | 'head'>> {
+    const leaves: NumberedLeaf[] = [];
+    for (let pages = 0, at = from; pages < PAGES_MAX; pages += 1) {
+      const page = await this.#ask(at, 0, true);
+      const { mark, head } = vouched(page);
+      if (page.archive.byteLength === 0) return { leaves, mark, head };
+      const tree = { start: 0, end: head.size, bytes: page.archive };
+      const opened = read('archive', () => openSparse(tree, this.#crypto));
+      consistent(() => verifyConsistency({ ...head, root: opened.root }, head, [], this.#crypto));
+      for (const { index, bytes } of opened.leaves) {
+        const leaf = read('leaf', () => decodeLeaf(bytes));
+        const isNext = index > (leaves.at(-1)?.number ?? from - 1) && index < to;
+        if (isNext && kinds.has(leaf.kind)) leaves.push({ number: index, leaf });
+      }
+      at = Number(page.archiveNext);
+      if (at === 0 || at >= to) return { leaves, mark, head };
+    }
+    throw malformed(`at most ${PAGES_MAX} pages`, PAGES_MAX + 1);
+  }
+
   /**
    * Verifies that the range belongs to a log covered by a signed mark.
    *
@@ -218,9 +261,9 @@ class LeafReader {
     return later;
   }
 
-  #ask(from: number, size: number) {
+  #ask(from: number, size: number, archived = false) {
     const { connection, timeoutMs } = this.#attempt;
-    const request = { from: BigInt(from), size: BigInt(size) };
+    const request = { from: BigInt(from), size: BigInt(size), archived };
     return connection.unary(AuditService.method.getLeaves, request, { timeoutMs });
   }
 }

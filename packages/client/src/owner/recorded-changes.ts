@@ -24,20 +24,25 @@ export async function fetchRecordedChanges(attempt: Attempt): Promise<RecordedCh
   const slotChanges: RecordedChange[] = [];
   let asOfIndex: number | undefined;
   for (let page = 0; page < PAGES_MAX; page += 1) {
-    const wire = await pageOf(attempt, rotations.length + 1, slotChanges.length + 1);
+    const wire = await pageOf(attempt, countOf(rotations) + 1, countOf(slotChanges) + 1);
     const { mark } = markFromWire(wire.highWaterMark);
     // Records added between two pages are left for the next run.
     asOfIndex ??= mark.commitIndex;
     rotations.push(...wire.rotations.map(rotationFromWire));
     slotChanges.push(...wire.slotChanges.map(slotsFromWire));
     const isWhole =
-      rotations.length >= wire.rotationCount && slotChanges.length >= wire.slotChangeCount;
+      countOf(rotations) >= wire.rotationCount && countOf(slotChanges) >= wire.slotChangeCount;
     if (isWhole) return { rotations, slotChanges, asOfIndex };
     if (wire.rotations.length + wire.slotChanges.length === 0) break;
   }
   const counts = `${rotations.length} and ${slotChanges.length}`;
   const fields = { part: 'approved changes', expected: 'all of them', found: counts };
   throw new ClientError('CLIENT_ANSWER_MALFORMED', fields);
+}
+
+/** The number of changes so far, including pruned ones. */
+export function countOf(changes: readonly RecordedChange[]): number {
+  return changes.at(-1)?.number ?? 0;
 }
 
 async function pageOf({ connection, timeoutMs }: Attempt, rotations: number, slots: number) {

@@ -57,6 +57,7 @@ export interface RotationsAnswer {
   readonly clusterId: ClusterId;
   readonly epoch: number;
   readonly transitionHash: Sha256Hex;
+  /** The latest 4,096 steps. The next one is signed with the last `number`. */
   readonly records: readonly RecordedRotation[];
   readonly root: CaProgress;
   readonly meshCa: CaProgress;

@@ -2,7 +2,9 @@
 import { fromHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import { nodeCrypto, nodeRandom } from '@witan/keys';
 import {
+  decodeUnusedItems,
   isImportedName,
+  itemText,
   SECRET_SALT_BYTES,
   secretChangeBytes,
   secretCommitment,
@@ -13,6 +15,7 @@ import {
   type SecretChange,
   type SecretContent,
   type SecretVersion,
+  type UnusedItem,
 } from '@witan/manifest';
 import { SecretService } from '@witan/protocol';
 import { approvalMessage } from '@witan/transport';
@@ -21,7 +24,7 @@ import type { Attempt } from '../connection/connector.ts';
 import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { fetchDeployment } from '../responses/deployment.ts';
 import { ClientError } from '../errors.ts';
-import { markFromWire, plainText } from '../wire.ts';
+import { markFromWire, plainText, read } from '../wire.ts';
 
 /** More pages than a cluster's secrets can fill. */
 const PAGES_MAX = 100;
@@ -38,11 +41,13 @@ export interface SecretStatus extends SecretVersion {
   readonly leftOver?: boolean;
 }
 
-/** The secrets that were ever set, and the state in which the last of them was read. */
+/** The secrets that have a record, and the state in which the last of them was read. */
 export interface SecretList {
   /** Sorted by name. */
   readonly secrets: readonly SecretStatus[];
   readonly mark: HighWaterMark;
+  /** Other names start after this version. Absent until the cluster drops deleted names. */
+  readonly forgottenVersion?: number;
 }
 
 /** A change with all its approvals. Owners sign its `secretChangeBytes`. */
@@ -69,13 +74,20 @@ export interface PreparedSecrets extends Omit<ChangeSecretsRequest, 'approvals'>
  * @param salt 32 random bytes, to be kept as secret as the values
  */
 export function prepareSecrets(
-  list: { readonly secrets: readonly SecretVersion[]; readonly mark: Floor },
+  list: {
+    readonly secrets: readonly SecretVersion[];
+    readonly mark: Floor;
+    readonly forgottenVersion?: number;
+  },
   values: ReadonlyMap<string, Uint8Array>,
   salt: Uint8Array = nodeRandom.bytes(SECRET_SALT_BYTES),
 ): PreparedSecrets {
   const versions = new Map(list.secrets.map(({ name, version }) => [name, version]));
   const sorted = [...values].toSorted(([left], [right]) => (left < right ? -1 : 1));
-  const secrets = sorted.map(([name]) => ({ name, version: (versions.get(name) ?? 0) + 1 }));
+  const secrets = sorted.map(([name]) => ({
+    name,
+    version: (versions.get(name) ?? list.forgottenVersion ?? 0) + 1,
+  }));
   const content = { salt, values: sorted.map(([, value]) => value) };
   const commitment = secretCommitment(secrets, content, nodeCrypto);
   const { clusterId, epoch, transitionHash: previousTransition } = list.mark;
@@ -87,17 +99,19 @@ export function prepareSecrets(
 /** @throws ClientError; RemoteError, TransportError */
 export async function fetchSecrets({ connection, timeoutMs }: Attempt): Promise<SecretList> {
   const secrets: SecretStatus[] = [];
-  let listedUnder: Sha256Hex | undefined;
+  let listedUnder: string | undefined;
   for (let page = 0; page < PAGES_MAX; page += 1) {
     const request = { skip: secrets.length };
     const wire = await connection.unary(SecretService.method.listSecrets, request, { timeoutMs });
     const { mark } = markFromWire(wire.highWaterMark);
-    // A manifest update reorders the list.
-    if (secrets.length > 0 && mark.transitionHash !== listedUnder) {
+    const forgottenVersion = Number(wire.forgottenVersion);
+    // A change of either reorders the list.
+    const order = `${mark.transitionHash} ${forgottenVersion}`;
+    if (secrets.length > 0 && order !== listedUnder) {
       secrets.length = 0;
       continue;
     }
-    listedUnder = mark.transitionHash;
+    listedUnder = order;
     for (const { name, version, deleted, timeMs, application, leftOver } of wire.secrets) {
       if (!isImportedName(name)) throw malformed('a secret name', plainText(name, 160));
       secrets.push({
@@ -109,7 +123,25 @@ export async function fetchSecrets({ connection, timeoutMs }: Attempt): Promise<
         ...(leftOver && { leftOver }),
       });
     }
-    if (!wire.hasMore) return { secrets: secrets.sort((a, b) => (a.name < b.name ? -1 : 1)), mark };
+    if (wire.hasMore) continue;
+    secrets.sort((a, b) => (a.name < b.name ? -1 : 1));
+    return { secrets, mark, ...(forgottenVersion > 0 && { forgottenVersion }) };
+  }
+  throw malformed(`at most ${PAGES_MAX} pages`, 'more');
+}
+
+/** A change between two pages can hide items until the next call. @throws like `fetchSecrets` */
+export async function fetchUnused({
+  connection,
+  timeoutMs,
+}: Attempt): Promise<readonly UnusedItem[]> {
+  const items = new Map<string, UnusedItem>();
+  for (let page = 0, skip = 0; page < PAGES_MAX; page += 1) {
+    const wire = await connection.unary(SecretService.method.listUnused, { skip }, { timeoutMs });
+    const listed = read('unused items', () => wire.lists.flatMap(decodeUnusedItems));
+    for (const item of listed) items.set(itemText(item), item);
+    skip += listed.length;
+    if (skip >= wire.total) return [...items.values()];
   }
   throw malformed(`at most ${PAGES_MAX} pages`, 'more');
 }

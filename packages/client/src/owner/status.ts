@@ -57,6 +57,12 @@ export interface ReplicaStatus {
   /** SHA-256 of the identity key with which it answered, hex. */
   readonly incarnation: string;
   readonly counters: Readonly<Record<string, number>>;
+  /** The usage of each limit. Absent up to 0.3.0. */
+  readonly limits?: readonly {
+    readonly name: string;
+    readonly used: number;
+    readonly limit: number;
+  }[];
   /** Absent where the replica has none yet. */
   readonly mark?: StatusMark;
   /** The progress of a full recovery, if one is running. */
@@ -195,6 +201,9 @@ export async function fetchStatus(
         .slice(0, COUNTERS_MAX)
         .map(([name, value]) => [plain(name), Number(value)]),
     ),
+    ...(wire.limits.length > 0 && {
+      limits: wire.limits.slice(0, COUNTERS_MAX).map(limitFromWire),
+    }),
     ...(mark === undefined ? {} : { mark }),
     ...(recovery === undefined ? {} : { recovery }),
     ...(wire.sealing === undefined ? {} : { sealing: sealingView(wire.sealing) }),
@@ -255,4 +264,8 @@ function roleOf(self: ReplicaMember | undefined): ReplicaStatus['role'] {
 /** Text for a terminal: short, and without control characters. */
 function plain(text: string): string {
   return plainText(text, TEXT_CHARS_MAX);
+}
+
+function limitFromWire({ name, used, limit }: { name: string; used: bigint; limit: bigint }) {
+  return { name: plain(name), used: Number(used), limit: Number(limit) };
 }

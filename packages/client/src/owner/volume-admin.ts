@@ -3,6 +3,7 @@ import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import {
   volumeChangeText,
   volumeNameOfText,
+  volumeNameText,
   type Approval,
   type HighWaterMark,
   type VolumeChange,
@@ -17,7 +18,7 @@ import { markFromWire, plainText } from '../wire.ts';
 
 const STATES = ['creating', 'ready', 'accepted', 'reset', 'erased', 'unknown'] as const;
 /** More pages than a cluster's records can fill. */
-const PAGES_MAX = 100;
+const PAGES_MAX = 200;
 
 /** The public fields of a volume's record. */
 export interface VolumeStatus extends VolumeName {
@@ -64,11 +65,17 @@ export async function fetchVolumes(
 ): Promise<VolumeList> {
   const volumes: VolumeStatus[] = [];
   for (let page = 0; page < PAGES_MAX; page += 1) {
+    // Pages overlap by one record, which shows whether earlier ones were dropped in between.
+    const last = volumes.pop();
     const request = { workload, skip: volumes.length };
     const wire = await connection.unary(VolumeAdminService.method.listVolumes, request, {
       timeoutMs,
     });
     const { mark } = markFromWire(wire.highWaterMark);
+    if (last !== undefined && wire.volumes[0]?.name !== volumeNameText(last)) {
+      volumes.length = 0;
+      continue;
+    }
     for (const volume of wire.volumes) volumes.push(volumeFromWire(volume));
     if (!wire.hasMore) return { volumes: volumes.sort(byName), mark };
   }

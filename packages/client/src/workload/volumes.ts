@@ -34,7 +34,7 @@ const REFUSALS = {
   VOLUME_ESCROW_UNAVAILABLE:
     "the disk's key is under a seed that the cluster does not have; run witan volume restore",
   VOLUME_ERASED: 'the volume was erased; run witan volume reset, and attach a blank disk',
-  VOLUMES_FULL: 'the cluster has reached its limit of volume names; reuse an earlier name',
+  VOLUMES_FULL: 'the cluster has reached its limit of volumes; delete unused ones with witan purge',
   VOLUME_CREATION_SUPERSEDED: 'another pod is creating the volume; run one pod for each ordinal',
   VOLUME_COUNTER_UNKNOWN: 'the label is not pending for this pod; request the next label',
   VOLUME_NOT_HOLDER:

@@ -3,13 +3,10 @@ import { X509Certificate } from 'node:crypto';
 import type { EngineStatus } from '@witan/replica';
 import type { GaugeValues } from '@witan/telemetry';
 import type { ServiceContext } from '../services/context.ts';
-import { isHeard } from '../services/owner/status.ts';
+import { isHeard, limitsOf } from '../services/owner/status.ts';
 import { healthOf } from './health.ts';
 import type { LoopDelay } from './loop-delay.ts';
 import { viewOf } from './view.ts';
-
-/** Metrics are public, and an exact size would give away the length of a changed value. */
-const STEP_BYTES = 64 * 1024;
 
 /** Process gauges, which are independent of the replica's state. */
 export function processGauges(delay: LoopDelay): GaugeValues {
@@ -39,7 +36,6 @@ export function replicaGauges(context: ServiceContext, journalWaits: boolean): G
     generation: cluster.generation,
     epoch: cluster.epoch,
     encrypted_volumes: cluster.state.machine.volumes.size,
-    revision_bytes: Math.ceil(cluster.state.machine.revisions.bytes / STEP_BYTES) * STEP_BYTES,
     reused_index: cluster.reusedIndex,
     ...(rootCertificate === undefined
       ? {}
@@ -48,6 +44,16 @@ export function replicaGauges(context: ServiceContext, journalWaits: boolean): G
       ? {}
       : { mesh_ca_expiry_timestamp_seconds: endOf(meshCaCertificate) }),
   };
+}
+
+/** Exposes each row of `limitsOf` as a pair of gauges. */
+export function observeLimits(context: ServiceContext): void {
+  context.counters.observeEach('limit_used', () =>
+    limitsOf(context).map((one) => [one.name, one.used]),
+  );
+  context.counters.observeEach('limit_max', () =>
+    limitsOf(context).map((one) => [one.name, one.limit]),
+  );
 }
 
 function reachable(status: EngineStatus): number {

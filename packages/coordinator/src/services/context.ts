@@ -23,6 +23,7 @@ export interface ServiceContext {
   readonly signing: Signing;
   readonly revocationsOf: RevocationsOf;
   readonly trustWatch: TrustWatch;
+  readonly connections: () => { readonly used: number; readonly limit: number };
   readonly calls: CallStore;
   readonly oldPods: OldPods;
   readonly rules: Rules;

@@ -144,11 +144,12 @@ function keyGenerations(options: KeyringOptions): KeyGenerations {
         .fixed(entropy.expose())
         .finish();
     },
-    take(command: Uint8Array) {
+    take(command: Uint8Array, isCapped = false) {
       const begun = readBegin(command);
       if (begun === undefined) return undefined;
       // A full list keeps its last generation; refusing would stop every replica at once (I10).
-      if (!generations.knows(begun.entropy) && generations.current < GENERATIONS_MAX) {
+      const isFull = isCapped && generations.current >= GENERATIONS_MAX;
+      if (!isFull && !generations.knows(begun.entropy)) {
         generations.begin(begun.entropy);
       }
       return { generation: generations.current, afterIndex: begun.afterIndex };
@@ -156,6 +157,9 @@ function keyGenerations(options: KeyringOptions): KeyGenerations {
     seal: () => sealGenerations(options),
     open: (sealed: Uint8Array, candidates: readonly Secret[] = []) => {
       openGenerations(options, sealed, candidates);
+    },
+    get isNearCap() {
+      return generations.current >= (GENERATIONS_MAX * 3) / 4;
     },
     get seedNumber() {
       return generations.seedNumber;

@@ -15,7 +15,7 @@ function service() {
   const cluster = {
     generation: 1,
     engine: { isStopped: false },
-    state: { machine: { rotations: { records: [] }, secrets: { revision: 0 } } },
+    state: { machine: { rotations: { records: [], count: 0 }, secrets: { revision: 0 } } },
   };
   const context = {
     slot: 'witan-0',

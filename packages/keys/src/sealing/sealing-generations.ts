@@ -31,11 +31,15 @@ import { SEED_BYTES, seedFromBytes, type Seed } from '../seed.ts';
 const LABEL = 'witan/sealing-generations/v1';
 /** Format that adds each generation's seed number and the previous seeds. */
 const LABEL_WITH_SEEDS = 'witan/sealing-generations/v2';
+/** Precedes either format with the number of generations that it leaves out. */
+const LABEL_SHORTENED = 'witan/sealing-generations/v3';
 
 /** Length of a generation's entropy, in bytes. */
 export const GENERATION_ENTROPY_BYTES = 32;
-/** Maximum number of generations. Each membership change and seed rotation starts one. */
+/** Maximum generations up to 0.3.0. Each membership change and seed rotation starts one. */
 export const GENERATIONS_MAX = 10_000;
+/** The latest generations that are encoded. Older data has its own list stored beside it. */
+const ENCODED_MAX = GENERATIONS_MAX + SEEDS_MAX;
 /** Maximum seeds in one list: the first, and those still needed. */
 const SEEDS_HELD_MAX = 64;
 const FIRST_SEED = 1;
@@ -56,7 +60,7 @@ interface GenerationEntry {
 export class SealingGenerations {
   readonly #clusterId: ClusterId;
   readonly #seeds = new Map<number, Seed>();
-  /** Generation n at n-1. */
+  /** Generation n at n-1. Those that no restored list contained are holes. */
   readonly #begun: GenerationEntry[] = [];
   readonly #roots = new Map<number, Seed>();
   /** Seeds with lower numbers are retired; the first seed is still stored. */
@@ -108,16 +112,15 @@ export class SealingGenerations {
   /**
    * Starts the next generation under the active seed.
    *
-   * @throws KeysError KEYS_SEAL_GENERATIONS_MALFORMED for a wrong length or too many generations
+   * @throws KeysError KEYS_SEAL_GENERATIONS_MALFORMED for a wrong length
    */
   begin(entropy: Secret): void {
-    const fits = entropy.byteLength === GENERATION_ENTROPY_BYTES;
-    if (!fits || this.current >= GENERATIONS_MAX) throw malformed('entropy');
+    if (entropy.byteLength !== GENERATION_ENTROPY_BYTES) throw malformed('entropy');
     this.#begun.push({ seedNumber: this.seedNumber, entropy });
   }
 
   /**
-   * Activates a later seed and starts a generation under it, even if the list is full, so that a
+   * Activates a later seed and starts a generation under it, so that a
    * previous seed cannot decrypt new data. Does nothing if the seed is already known.
    *
    * @param entropy 32 bytes that need not be secret, because the seed is
@@ -187,13 +190,15 @@ export class SealingGenerations {
   /** Encodes the list without the active seed, under which it is to be sealed. */
   encode(): Secret {
     const writer = new CanonicalWriter();
+    const kept = this.#begun.slice(-ENCODED_MAX);
+    if (kept.length < this.current) writer.text(LABEL_SHORTENED).u32(this.current - kept.length);
     if (this.seedNumber === FIRST_SEED) {
-      writer.text(LABEL).list(this.#begun, (to, { entropy }) => to.fixed(entropy.expose()));
+      writer.text(LABEL).list(kept, (to, { entropy }) => to.fixed(entropy.expose()));
     } else {
       const former = this.seeds().filter(({ number }) => number < this.seedNumber);
       writer
         .text(LABEL_WITH_SEEDS)
-        .list(this.#begun, (to, begun) => to.u32(begun.seedNumber).fixed(begun.entropy.expose()))
+        .list(kept, (to, begun) => to.u32(begun.seedNumber).fixed(begun.entropy.expose()))
         .list(former, (to, { number, seed }) => to.u32(number).fixed(seed.expose()));
     }
     return Secret.take(writer.finish());
@@ -212,8 +217,8 @@ export class SealingGenerations {
     // The state decides which seeds are retired, not this list, which may be older.
     for (const { number, seed } of [...list.seeds, sealedUnder]) this.#learn(number, seed);
     for (const [at, begun] of list.begun.entries()) {
-      const known = this.#begun[at];
-      if (known === undefined) this.#begun.push(begun);
+      const known = this.#begun[list.omitted + at];
+      if (known === undefined) this.#begun[list.omitted + at] = begun;
       else if (!isSame(known, begun)) throw malformed('another list');
     }
   }
@@ -241,6 +246,7 @@ function isSame(left: GenerationEntry, right: GenerationEntry): boolean {
 }
 
 interface Decoded {
+  readonly omitted: number;
   readonly begun: readonly GenerationEntry[];
   readonly seeds: readonly NumberedSeed[];
 }
@@ -249,15 +255,18 @@ interface Decoded {
 function decode(encoded: Secret, sealedUnder: number): Decoded {
   try {
     const reader = new CanonicalReader(encoded.expose());
-    const label = reader.text(64);
+    const first = reader.text(64);
+    const omitted = first === LABEL_SHORTENED ? reader.u32() : 0;
+    const label = omitted > 0 ? reader.text(64) : first;
     if (label !== LABEL && label !== LABEL_WITH_SEEDS) throw malformed('label');
     const withSeeds = label === LABEL_WITH_SEEDS;
-    const begun = reader.list(GENERATIONS_MAX + SEEDS_MAX, (from) => ({
+    const begun = reader.list(ENCODED_MAX, (from) => ({
       seedNumber: withSeeds ? from.u32() : FIRST_SEED,
       entropy: Secret.take(from.fixed(GENERATION_ENTROPY_BYTES)),
     }));
     const seeds = withSeeds ? readSeeds(reader) : [];
     reader.end();
+    if (omitted > 0 && begun.length < ENCODED_MAX) throw malformed('length');
     const numbers = begun.map(({ seedNumber }) => seedNumber);
     const areOrdered = numbers.every((number, at) => number >= (numbers[at - 1] ?? FIRST_SEED));
     const isLater = [...numbers, ...seeds.map(({ number }) => number + 1)].some(
@@ -266,7 +275,7 @@ function decode(encoded: Secret, sealedUnder: number): Decoded {
     if (!areOrdered || isLater || withSeeds === (sealedUnder === FIRST_SEED)) {
       throw malformed('numbers');
     }
-    return { begun, seeds };
+    return { omitted, begun, seeds };
   } catch (cause) {
     const isForm = cause instanceof CanonicalError || cause instanceof BytesError;
     if (isForm) throw malformed(cause.code);

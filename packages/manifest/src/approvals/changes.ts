@@ -3,6 +3,7 @@ import { badValue, field, type Codec } from '@witan/core';
 import { ATTACHMENTS } from '../document/revision.ts';
 import { MANIFEST_CHANGE, type Attached, type ManifestAction } from './manifest-change.ts';
 import type { ChangeType } from './change-type.ts';
+import { PURGE_CHANGE } from './purge.ts';
 import { READ_CHANGE } from './read-change.ts';
 import { ROTATION_CHANGE } from './rotation.ts';
 import { SECRETS_CHANGE } from './secret-change.ts';
@@ -16,6 +17,7 @@ interface ChangeTypes {
   readonly volume: typeof VOLUME_CHANGE;
   readonly secrets: typeof SECRETS_CHANGE;
   readonly read: typeof READ_CHANGE;
+  readonly purge: typeof PURGE_CHANGE;
 }
 
 const CHANGE_TYPES: ChangeTypes = {
@@ -25,6 +27,7 @@ const CHANGE_TYPES: ChangeTypes = {
   volume: VOLUME_CHANGE,
   secrets: SECRETS_CHANGE,
   read: READ_CHANGE,
+  purge: PURGE_CHANGE,
 };
 
 /** The name of a kind of change. */

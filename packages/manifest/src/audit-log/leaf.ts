@@ -25,7 +25,7 @@ const TEXT_BYTES_MAX = 512;
 const MEASUREMENT_BYTES_MAX = 64;
 const ITEMS_MAX = 1024;
 
-/** Fields common to all leaves. None decreases from one leaf to the next. */
+/** Fields common to all leaves. Only the time can decrease, when a wrong clock is corrected. */
 export interface LeafPosition {
   /** Index in the replicated log; leaves of one command share it. */
   readonly index: number;
@@ -119,7 +119,10 @@ export type LeafEvent =
       readonly id: string;
       readonly counter: number;
     }
-  /** Owners used imported secrets. `action` is `set`, `delete`, `grant`, `read` or `compare`. */
+  /**
+   * Owners used imported secrets. `action` is `set`, `delete`, `grant`, `read` or `compare`, or else
+   * `delete-transit-key` with names of the form `WORKLOAD/KEY`.
+   */
   | {
       readonly kind: 'secret';
       readonly action: string;
@@ -202,6 +205,17 @@ export function decodeLeaf(bytes: Uint8Array): LogLeaf {
     if (version !== VERSION) throw malformed('version', VERSION, version);
     return LEAF.read(reader);
   });
+}
+
+/** The kinds that pods or the host can add at any rate. */
+export const ROUTINE_KINDS: readonly LeafKind[] = ['issuance', 'release', 'membership'];
+
+/** Whether an encoded leaf records something that owners did. These are retained longer. */
+export function isOwnersLeaf(bytes: Uint8Array): boolean {
+  const kind = LEAF_KINDS[bytes[1] ?? -1];
+  if (kind === undefined || ROUTINE_KINDS.includes(kind)) return false;
+  const leaf = decodeLeaf(bytes);
+  return leaf.kind !== 'volume' || ['accept', 'reset', 'erase'].includes(leaf.action);
 }
 
 function malformed(part: string, expected: string | number, found: string | number) {

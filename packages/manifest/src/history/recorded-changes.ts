@@ -14,6 +14,7 @@ import {
 import { epoch } from '@witan/core';
 import { checkApprovalsAt, type Approval, type ApprovalRules } from '../approvals/approvals.ts';
 import { ManifestError } from '../errors.ts';
+import { ROTATIONS_KEPT_MAX, SLOT_CHANGES_KEPT_MAX } from '../limits.ts';
 import type { VerifiedHistory } from './chain.ts';
 import type { Recovery } from '../recovery/recovery.ts';
 import { rotationBytes, type RotationStep } from '../approvals/rotation.ts';
@@ -68,13 +69,20 @@ export function checkRecordedChanges(
   let unchecked = 0;
   for (const [at, change] of changes.entries()) {
     const path = itemPath(change.kind === 'rotation' ? 'rotations' : 'slotChanges', at);
-    checkOrder(change, changes[at - 1], at, path);
+    checkOrder(change, changes[at - 1], prunedBefore(changes) + at, path);
     const generation = generationOf(change, check, path);
     const active = check.manifestOf(generation);
     if (active === undefined) unchecked += 1;
     else checkOne(change, active, check, path);
   }
   return unchecked;
+}
+
+/** The number of earlier records. A replica prunes them only once it stores the maximum. */
+export function prunedBefore(changes: readonly RecordedChange[]): number {
+  const [first] = changes;
+  const keptMax = first?.kind === 'slots' ? SLOT_CHANGES_KEPT_MAX : ROTATIONS_KEPT_MAX;
+  return first === undefined || changes.length < keptMax ? 0 : first.number - 1;
 }
 
 function checkOrder(

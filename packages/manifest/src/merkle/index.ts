@@ -9,3 +9,4 @@ export {
   verifyInclusion,
   type TreeHead,
 } from './proofs.ts';
+export * from './sparse-tree.ts';

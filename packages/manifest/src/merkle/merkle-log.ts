@@ -94,7 +94,8 @@ export class MerkleLog {
     return 2 ** this.#limits.blockLevel;
   }
 
-  get #tilesFrom(): number {
+  /** Index of the oldest leaf whose tile's hash has not been pruned. */
+  get tilesFrom(): number {
     const from = keptFrom(this.#size, this.#limits.tiledLeavesMax, this.#block);
     return Math.min(from, Math.floor(this.hashesFrom / this.#block) * this.#block);
   }
@@ -117,7 +118,7 @@ export class MerkleLog {
     if (this.#size % this.#tile !== 0) return;
     const { tileLevel, blockLevel } = this.#limits;
     this.#nodes.dropBefore(0, tileLevel, this.hashesFrom);
-    this.#nodes.dropBefore(tileLevel, blockLevel, this.#tilesFrom);
+    this.#nodes.dropBefore(tileLevel, blockLevel, this.tilesFrom);
   }
 
   /** The hash of a leaf. @throws ManifestError MERKLE_PRUNED */
@@ -142,16 +143,26 @@ export class MerkleLog {
       throw outOfRange('index', `below ${size}`, index);
     // The proof does not contain the leaf's own hash, but a pruned leaf cannot be identified.
     if (index < this.hashesFrom) throw pruned(this.hashesFrom, index);
+    return this.#path(index, 1, size);
+  }
+
+  /** The part of `inclusionProof` above the leaf's tile, which must be complete at `size`. */
+  tileProof(index: number, size: number): readonly Uint8Array[] {
+    this.#checkSize(size);
+    return this.#path(index, this.#tile, size);
+  }
+
+  #path(index: number, width: number, size: number): readonly Uint8Array[] {
     const proof: Uint8Array[] = [];
     let start = 0;
     let end = size;
-    while (end - start > 1) {
+    while (end - start > width) {
       const middle = start + splitPoint(end - start);
       if (index < middle) {
-        proof.push(this.#rangeRoot(middle, end));
+        proof.push(this.rangeRoot(middle, end));
         end = middle;
       } else {
-        proof.push(this.#rangeRoot(start, middle));
+        proof.push(this.rangeRoot(start, middle));
         start = middle;
       }
     }
@@ -171,14 +182,14 @@ export class MerkleLog {
     while (before < end) {
       const middle = start + splitPoint(end - start);
       if (before <= middle) {
-        proof.push(this.#rangeRoot(middle, end));
+        proof.push(this.rangeRoot(middle, end));
         end = middle;
       } else {
-        proof.push(this.#rangeRoot(start, middle));
+        proof.push(this.rangeRoot(start, middle));
         start = middle;
       }
     }
-    if (start > 0) proof.push(this.#rangeRoot(start, end));
+    if (start > 0) proof.push(this.rangeRoot(start, end));
     return proof.toReversed();
   }
 
@@ -211,7 +222,7 @@ export class MerkleLog {
 
   /** The block, tile and leaf ranges that together cover the log: level, first node, end. */
   #layers(): readonly (readonly [number, number, number])[] {
-    const [tiles, leaves] = [this.#tilesFrom, this.hashesFrom];
+    const [tiles, leaves] = [this.tilesFrom, this.hashesFrom];
     const { tileLevel, blockLevel } = this.#limits;
     return [
       [blockLevel, 0, tiles / this.#block],
@@ -234,12 +245,13 @@ export class MerkleLog {
     }
   }
 
-  #rangeRoot(start: number, end: number): Uint8Array {
+  /** The hash of the subtree over these leaves. @throws ManifestError MERKLE_PRUNED */
+  rangeRoot(start: number, end: number): Uint8Array {
     const width = end - start;
     const level = Math.round(Math.log2(width));
     if (2 ** level === width && start % width === 0) return this.#node(level, start / width);
     const middle = start + splitPoint(width);
-    return nodeHash(this.#rangeRoot(start, middle), this.#rangeRoot(middle, end), this.#crypto);
+    return nodeHash(this.rangeRoot(start, middle), this.rangeRoot(middle, end), this.#crypto);
   }
 
   #node(level: number, index: number): Uint8Array {

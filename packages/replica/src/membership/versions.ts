@@ -118,16 +118,22 @@ export class VersionGate {
     });
   }
 
-  /** Call at regular intervals on the leader. Records the versions of new members. */
-  async tick(): Promise<void> {
+  /**
+   * Call at regular intervals on the leader. Records the versions of new members.
+   *
+   * @param wanted a version to activate as soon as all members support it
+   */
+  async tick(wanted: number = 0): Promise<void> {
     const { versions, members } = this.#options;
     const { inUse } = versions();
+    if (wanted > inUse && this.lagging(wanted) === undefined) {
+      await this.require(wanted).catch(retryLater);
+      return;
+    }
     if (inUse === 0) return;
     const isNoted = members().every(({ incarnation }) => versions().of(incarnation) !== undefined);
     if (isNoted || this.lagging(inUse) !== undefined) return;
-    await this.#exclusively(() => this.#use(inUse)).catch((error: unknown) => {
-      if (!(error instanceof ReplicaError)) throw error;
-    });
+    await this.#exclusively(() => this.#use(inUse)).catch(retryLater);
   }
 
   get #isUnheard(): boolean {
@@ -162,6 +168,10 @@ export class VersionGate {
   #exclusively<Value>(run: () => Promise<Value>): Promise<Value> {
     return this.#options.exclusively(run) ?? Promise.reject(busy());
   }
+}
+
+function retryLater(error: unknown): void {
+  if (!(error instanceof ReplicaError)) throw error;
 }
 
 function busy(): ReplicaError {

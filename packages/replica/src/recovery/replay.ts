@@ -144,7 +144,8 @@ function stateOf(
     {
       ...options,
       keyring,
-      takeGeneration: (command) => keyring.generations.take(command) !== undefined,
+      takeGeneration: (command, isCapped) =>
+        keyring.generations.take(command, isCapped) !== undefined,
       onRestored: nothing,
       onMembers: nothing,
       onApplied: nothing,

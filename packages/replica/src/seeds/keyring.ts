@@ -22,6 +22,8 @@ export interface Keyring {
 export interface KeyGenerations {
   /** Number of the seed that the newest generation derives from. */
   readonly seedNumber: number;
+  /** Whether releases up to 0.3.0 would soon stop starting generations. */
+  readonly isNearCap?: boolean;
   /**
    * Creates a command that starts the next generation, with fresh entropy. Secret until sealed.
    *
@@ -31,10 +33,12 @@ export interface KeyGenerations {
   /**
    * Applies such a command, once each.
    *
+   * @param isCapped whether members may run such a release
    * @returns undefined for any other command
    */
   take(
     command: Uint8Array,
+    isCapped?: boolean,
   ): { readonly generation: number; readonly afterIndex: number } | undefined;
   /** All generations, sealed for replicas that hold the seed. */
   seal(): Uint8Array;

@@ -49,8 +49,8 @@ export class Rekeying {
    *
    * @returns false for any other command
    */
-  take(command: Uint8Array): boolean {
-    const begun = this.#options.generations.take(command);
+  take(command: Uint8Array, isCapped?: boolean): boolean {
+    const begun = this.#options.generations.take(command, isCapped);
     if (begun === undefined) return false;
     this.#coveredUpTo = Math.max(this.#coveredUpTo, begun.afterIndex);
     this.#options.onEvent('sealing keys renewed', { generation: begun.generation });

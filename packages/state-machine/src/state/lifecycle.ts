@@ -52,6 +52,7 @@ export class Lifecycle {
     else {
       assert(seed !== undefined, 'a seed comes into force with its link');
       seeds.activated(seed.record);
+      this.rotations.seedActivated(seed.record.firstVersions);
     }
   }
 

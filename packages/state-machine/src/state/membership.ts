@@ -6,7 +6,7 @@ import {
   type CanonicalWriter,
   type SlotName,
 } from '@witan/core';
-import { SLOT_LIST, SLOTS_MAX } from '@witan/manifest';
+import { SLOT_CHANGES_KEPT_MAX, SLOT_LIST, SLOTS_MAX } from '@witan/manifest';
 import * as limits from '../limits.ts';
 import {
   checkConfiguration,
@@ -51,9 +51,11 @@ export class Membership {
 
   /** @param change already accepted by `CHANGE_SLOTS.decide` */
   changeSlots(change: SlotChange): void {
-    assert(change.number === this.#slotChanges.length + 1, 'lists of slots have no gap');
+    const count = this.#slotChanges.at(-1)?.number ?? 0;
+    assert(change.number === count + 1, 'lists of slots have no gap');
     this.#slots = change.slots;
     this.#slotChanges.push(change);
+    if (this.#slotChanges.length > SLOT_CHANGES_KEPT_MAX) this.#slotChanges.shift();
   }
 
   /** Returns a copy with the same slots and slot history, but no members. */
@@ -165,7 +167,7 @@ export class Membership {
     const voters = readIds(reader);
     const votersOutgoing = readIds(reader);
     const learners = readIds(reader);
-    const changes = reader.list(limits.SLOT_CHANGES_MAX, SLOT_CHANGE.read);
+    const changes = reader.list(SLOT_CHANGES_KEPT_MAX, SLOT_CHANGE.read);
     checkSlotChanges(changes, slots);
     membership.#slotChanges.push(...changes);
     const change = { voters, votersOutgoing, learners, added };

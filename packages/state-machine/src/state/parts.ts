@@ -10,6 +10,8 @@ import {
   type Slices,
 } from '@witan/core';
 import type { HistoryKeys, Recovery } from '@witan/manifest';
+import { AUDIT_ARCHIVE } from './tables/audit-archive.ts';
+import { FORGOTTEN_VOLUMES } from './tables/erased-volumes.ts';
 import { AuditLog } from './tables/audit-log.ts';
 import { decodeSlices } from '../encoding/codec.ts';
 import { COMMAND_TYPES, STATE_VERSION } from './commands/commands.ts';
@@ -102,7 +104,8 @@ function* readParts(
     throw new StateMachineError('STATE_VERSION_UNKNOWN', fields);
   }
   const known = COMMAND_TYPES.flatMap(({ section }) => section ?? []);
-  yield* sections.read(reader, [REVISIONS, ...known]);
+  yield* sections.read(reader, [REVISIONS, AUDIT_ARCHIVE, ...known]);
+  sections.table(VOLUMES).forgottenUpTo = sections.get(FORGOTTEN_VOLUMES) ?? 0;
   return { ...parts, versions, sections };
 }
 

@@ -1,11 +1,14 @@
 /** How much of each limit the replicated state uses. See docs/operate/limits.md. */
 import {
+  APPLICATIONS_MAX,
   IMPORTED_BYTES_MAX,
   IMPORTED_NAMES_MAX,
   MANIFEST_BYTES_MAX,
+  SEEDS_MAX,
   WORKLOADS_MAX,
 } from '@witan/manifest';
 import * as limits from '../limits.ts';
+import { transitKeyUsage } from './commands/transit-keys.ts';
 import type { StateView } from './view.ts';
 
 /** A limit at which requests are refused. */
@@ -21,15 +24,40 @@ const STEP_BYTES = 64 * 1024;
 const rounded = (bytes: number): number => Math.ceil(bytes / STEP_BYTES) * STEP_BYTES;
 
 export function usageOf(view: StateView): readonly Usage[] {
-  const { manifest, secrets } = view;
+  const { manifest, secrets, rotations } = view;
+  const deleted = view.versions.inUse < limits.PRUNING_SINCE ? 0 : secrets.table.deleted.size;
   const rows: Record<string, readonly [used: number, limit: number]> = {
     manifest_bytes: [manifest?.bytes.byteLength ?? 0, MANIFEST_BYTES_MAX],
+    applications: [manifest?.applications.size ?? 0, APPLICATIONS_MAX],
     workloads: [manifest?.workloads.size ?? 0, WORKLOADS_MAX],
     certificate_records: [view.issuedCount, limits.ISSUED_MAX],
-    secret_names: [secrets.size, IMPORTED_NAMES_MAX],
+    secret_names: [secrets.size - deleted, IMPORTED_NAMES_MAX],
     secret_bytes: [rounded(secrets.bytes), IMPORTED_BYTES_MAX],
     revision_bytes: [rounded(view.revisions.bytes), limits.REVISIONS_BYTES_MAX],
     volume_records: [view.volumes.size, limits.VOLUME_RECORDS_MAX],
+    transit_keys: transitKeyUsage(view),
+    rotated_secrets: [rotations.pruned.size, limits.ROTATED_NAMES_MAX],
+    seed_rotations: [rotations.seeds.records.length, SEEDS_MAX],
+    root_rotations: [rotations.rootLinks.length, limits.ROOT_LINKS_MAX],
   };
   return Object.entries(rows).map(([name, [used, limit]]) => ({ name, used, limit }));
+}
+
+/** Whether a table that only `PRUNING_SINCE` prunes or archives is three quarters full. */
+export function isPruningDue({
+  log,
+  secrets,
+  volumes,
+  rotations,
+  slotChanges,
+}: StateView): boolean {
+  const shares = [
+    log.size / limits.LOG_LEAVES_KEPT_MAX,
+    log.bytes / limits.LOG_LEAVES_BYTES_MAX,
+    secrets.table.size / IMPORTED_NAMES_MAX,
+    volumes.size / limits.VOLUME_RECORDS_MAX,
+    rotations.count / limits.ROTATIONS_MAX,
+    slotChanges.length / limits.SLOT_CHANGES_MAX,
+  ];
+  return Math.max(...shares) >= 3 / 4;
 }

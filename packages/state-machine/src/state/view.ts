@@ -57,7 +57,7 @@ export interface StateView {
   readonly epoch: Epoch;
   /** The initial slots, or the latest list that owners approved. No replica joins another (I2). */
   readonly slots: readonly SlotName[];
-  /** All slot changes, oldest first. Their count is the number of the current list. */
+  /** The latest slot changes, oldest first. The last has the number of the current list. */
   readonly slotChanges: readonly SlotChange[];
   /** Log index of the last applied entry. */
   readonly appliedIndex: number;

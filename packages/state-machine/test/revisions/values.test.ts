@@ -44,7 +44,7 @@ it('logs the versions that the pod receives', () => {
   const append = vi.spyOn(state.log as AuditLog, 'append');
   run(state, issue(state, { initdata: 'new' }));
   const secrets = [{ name: 'a', version: 2 }, { name: 'c' }, { name: 'd' }];
-  expect(append.mock.lastCall).toMatchObject([{ kind: 'release', secrets }]);
+  expect(append.mock.lastCall?.[0]).toMatchObject({ kind: 'release', secrets });
 });
 
 it('keeps the values of retiring pods, and restores them in a rollback', () => {

@@ -40,12 +40,14 @@ export async function list(context: CommandContext, options: TrustOptions): Prom
 export async function remove(
   context: CommandContext,
   name: string,
-  options: UpdateOptions,
+  options: UpdateOptions & { readonly deleteData?: boolean },
 ): Promise<void> {
   const updated = await removeApplication(context, name, options);
-  const next =
-    'Its pods keep running until you delete them. Its imported secrets and encrypted volumes ' +
-    'stay; see witan secret delete and witan volume erase.\n';
+  const data =
+    options.deleteData === true
+      ? ''
+      : ' Its imported secrets and encrypted volumes stay; see witan purge.';
+  const next = `Its pods keep running until you delete them.${data}\n`;
   reportUpdate(context, {
     ...updated,
     text: updated.text + (updated.status === 'set' ? next : ''),

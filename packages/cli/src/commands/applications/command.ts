@@ -30,7 +30,11 @@ export const APPLICATIONS_COMMANDS: readonly Definition[] = [
   }),
   command('application remove <application>', {
     description: 'remove the workloads of an application, and revoke their certificates',
-    flags: { '-y, --yes': 'do not ask for confirmation on a terminal', ...CHANGE },
+    flags: {
+      '-y, --yes': 'do not ask for confirmation on a terminal',
+      '--delete-data': 'also delete its held values, encrypted volumes and transit keys',
+      ...CHANGE,
+    },
     example: 'witan application remove shop --owner-key alice.key.pem',
     exitCodes: UPDATE_CODES,
     run: async (...args) => (await import('./applications.ts')).remove(...args),

@@ -1,7 +1,10 @@
 /** For each kind of pending change: how it is listed, and how an owner rebuilds it to sign it. */
 import type { Client, PendingChange, SettledDeployment } from '@witan/client';
 import { slotName } from '@witan/core';
+import { nodeCrypto } from '@witan/keys';
 import {
+  itemText,
+  PURGE_CHANGE,
   rotationOfText,
   secretChangeText,
   valuesSummary,
@@ -13,6 +16,7 @@ import type { CommandContext } from '../../context.ts';
 import type { Output } from '../../output/printer.ts';
 import {
   manifestChange,
+  purgeChange,
   readChange,
   rotationChange,
   secretsChange,
@@ -91,6 +95,13 @@ const PENDING_TYPES: { readonly [Kind in ChangeKind]: PendingType<Pending<Kind>>
       json: { change: `read ${values.map(({ name }) => name).join(' ')}` },
     }),
     rebuild: (action, { deployment }) => readChange(deployment, action),
+  },
+  purge: {
+    describe: (action) => ({
+      what: PURGE_CHANGE.summary(action, nodeCrypto),
+      json: { change: `purge ${action.items.map(itemText).join(' ')}` },
+    }),
+    rebuild: ({ items }, { deployment }) => purgeChange(deployment, items),
   },
 };
 

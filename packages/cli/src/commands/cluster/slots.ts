@@ -102,7 +102,7 @@ async function order(
   to: readonly SlotName[],
 ): Promise<SlotChangeOutcome | undefined> {
   const { clusterId, transitionHash: previousTransition } = before;
-  const number = before.slotChanges.length;
+  const number = before.slotChanges.at(-1)?.number ?? 0;
   const place = { clusterId, previousTransition, number };
   const numbered = { ...place, epoch: epoch(before.epoch) };
   const change = slotChange(numbered, before.slots.map(slotOf), to);
@@ -128,7 +128,7 @@ function report(
 ): void {
   const { clusterId } = before;
   const unchanged = sent.kind === 'unchanged';
-  const number = unchanged ? before.slotChanges.length : sent.change.number;
+  const number = unchanged ? (before.slotChanges.at(-1)?.number ?? 0) : sent.change.number;
   const base = { ok: pending === undefined, clusterId, number, slots, unchanged };
   if (unchanged) {
     const text = `The cluster already has these slots: ${slots.join(', ')}. Nothing was sent.\n`;

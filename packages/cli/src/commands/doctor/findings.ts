@@ -2,6 +2,7 @@
 import { isTrustFailure, type EndpointStatus, type ReplicaStatus } from '@witan/client';
 import { describeError } from '@witan/core';
 import { VERSION } from '../../version.ts';
+import { limitFindings } from './limits.ts';
 
 /** The result of one check. */
 export interface Finding {
@@ -53,6 +54,7 @@ export function findingsOf(answers: readonly EndpointStatus[], nowMs: number): r
     ...(statuses.length === 0 ? [] : [quorumOf(statuses), versionsOf(statuses)]),
     ...statuses.flatMap((status) => clockOf(status, nowMs)),
     ...statuses.flatMap(servicesOf),
+    ...limitFindings(statuses),
   ];
 }
 

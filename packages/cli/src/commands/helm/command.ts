@@ -88,6 +88,7 @@ export const HELM_COMMANDS: readonly Definition[] = [
     flags: {
       ...RELEASE,
       '--application <name>': 'application to remove (default: that of the release)',
+      '--delete-data': 'also delete its held values, encrypted volumes and transit keys',
       '--dry-run': 'show what would change in the manifest, and change nothing',
       ...CONFIG_DIR,
     },

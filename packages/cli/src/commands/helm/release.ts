@@ -25,6 +25,7 @@ import type { RevisionOptions } from '../deploy/next-revision.ts';
 export interface HelmOptions extends RevisionOptions, SessionOptions {
   readonly kubeContext?: string;
   readonly kubeconfig?: string;
+  readonly deleteData?: boolean;
   readonly recreate?: boolean;
   readonly trustLookup?: boolean;
   /** False with `--no-wait`. */

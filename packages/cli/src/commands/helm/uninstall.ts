@@ -30,17 +30,20 @@ export async function helmUninstall(
     const { session, helm, given, isDryRun } = job;
     const { release, namespace } = helm;
     const path = join(session.workspace.directory, 'runs', `${namespace}.${release}.uninstall`);
+    const { deleteData = false } = job.options;
+    let keepsHistory = isOn(given, '--keep-history');
+    if (deleteData && keepsHistory)
+      throw new CliError('CLI_USAGE', 'pass either --delete-data or --keep-history');
     await checkFlags(job, 'uninstall');
     const history = await helm.history();
     const last = history.at(-1);
     const unfinished = await readFile(path, 'utf8').catch(() => undefined);
-    let keepsHistory = isOn(given, '--keep-history');
     const application = await withReader(session, async (reader) => {
       const named = job.options.application ?? unfinished;
       const options = { ...job.options, ...(named !== undefined && { application: named }) };
       const recorded = await findApplication({ ...job, options }, reader, history);
       const { revisions } = recorded;
-      keepsHistory ||= isOwn(job, revisions) && hasOnlyCopy(job, recorded);
+      keepsHistory ||= !deleteData && isOwn(job, revisions) && hasOnlyCopy(job, recorded);
       if (named !== undefined) requireOwn(job, revisions);
       if (named !== undefined || isOwn(job, revisions)) return revisions.application;
       if (revisions.current !== undefined && revisions.current.helm === undefined) {
@@ -78,7 +81,7 @@ function hasOnlyCopy({ session }: ReleaseJob, recorded: Recorded): boolean {
 
 /** Takes the application out of the manifest, and prints the result. */
 export async function removeRelease(
-  { session, helm: { release, namespace }, isDryRun }: ReleaseJob,
+  { session, helm: { release, namespace }, isDryRun, options: { deleteData = false } }: ReleaseJob,
   application: string | undefined,
   keepsRevisions: boolean,
 ): Promise<void> {
@@ -86,9 +89,19 @@ export async function removeRelease(
     steps: { context },
     active,
   } = session;
-  const options = { ...signingOptions(session), yes: true, dryRun: isDryRun, keepsRevisions };
+  const options = {
+    ...signingOptions(session),
+    yes: true,
+    dryRun: isDryRun,
+    keepsRevisions,
+    deleteData,
+  };
   const isListed =
     application !== undefined && active && applicationsOf(active.manifest).includes(application);
+  if (deleteData && !isListed)
+    context.printer.note(
+      'No data was deleted, because no application was removed; see witan purge.\n',
+    );
   const removed = isListed ? await removeApplication(context, application, options) : undefined;
   const generation = removed && requireApproved(session, removed).generation;
   const done = generation === undefined ? '' : `Application ${application} is removed.\n`;

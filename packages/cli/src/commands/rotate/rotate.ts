@@ -62,7 +62,7 @@ export async function rotate(
           );
     refuseUnknownSecret(deployment, step);
     const { clusterId, transitionHash: previousTransition } = before;
-    const place = { clusterId, previousTransition, number: before.records.length };
+    const place = { clusterId, previousTransition, number: before.records.at(-1)?.number ?? 0 };
     const change = rotationChange({ ...place, epoch: epoch(before.epoch) }, step);
     const collected = await collect(context, options, deployment.manifest, change);
     if (collected.kind === 'prepared') return;

@@ -138,7 +138,7 @@ export class Owners {
       clusterId,
       previousTransition,
       epoch: epoch(state.members.epoch),
-      number: slotChanges.length,
+      number: slotChanges.at(-1)?.number ?? 0,
     };
     const change = slotChange(place, state.members.slots.map(slotName), slots.map(slotName));
     await this.#approve(

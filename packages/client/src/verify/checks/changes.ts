@@ -3,8 +3,8 @@
  * the time, for that position in the history, and that none in the audit log is missing.
  */
 import { nodeCrypto } from '@witan/keys';
-import { ManifestError, checkRecordedChanges, rotationText } from '@witan/manifest';
-import type { RecordedChanges } from '../../owner/recorded-changes.ts';
+import { ManifestError, checkRecordedChanges, prunedBefore, rotationText } from '@witan/manifest';
+import { countOf, type RecordedChanges } from '../../owner/recorded-changes.ts';
 import type { FollowedLog } from '../follow-log.ts';
 import type { SettledFacts, VerifyFacts } from '../facts.ts';
 import { failed, passed, skipped, type Outcome } from './outcome.ts';
@@ -31,8 +31,8 @@ export function checkChanges({ settled, manifests, log }: VerifyFacts): Outcome 
       const detail = `${endpoint}: a change in the audit log is missing from the records`;
       return { ...failed(detail, missing, 'no such record'), code: 'CLIENT_LOG_INCONSISTENT' };
     }
-    rotations = Math.max(rotations, changes.rotations.length);
-    slots = Math.max(slots, changes.slotChanges.length);
+    rotations = Math.max(rotations, countOf(changes.rotations));
+    slots = Math.max(slots, countOf(changes.slotChanges));
   }
   const rest =
     unchecked === 0 ? '' : `; ${unchecked} as recorded by the replicas (manifests pruned)`;
@@ -57,13 +57,13 @@ function missingOf(
 ): string | undefined {
   for (const { leaf } of log?.events ?? []) {
     if (leaf.index > asOfIndex) continue;
-    if (leaf.kind === 'rotation') {
-      const record = rotations[leaf.number - 1];
+    if (leaf.kind === 'rotation' && leaf.number > prunedBefore(rotations)) {
+      const record = rotations[leaf.number - 1 - prunedBefore(rotations)];
       const isIt = record?.kind === 'rotation' && rotationText(record.step) === leaf.step;
       if (!isIt) return `rotation ${leaf.number}: ${leaf.step}`;
     }
-    if (leaf.kind === 'slots') {
-      const record = slotChanges[leaf.number - 1];
+    if (leaf.kind === 'slots' && leaf.number > prunedBefore(slotChanges)) {
+      const record = slotChanges[leaf.number - 1 - prunedBefore(slotChanges)];
       const isIt = record?.kind === 'slots' && record.to.join() === leaf.slots.join();
       if (!isIt) return `slots ${leaf.number}: ${leaf.slots.join(', ')}`;
     }

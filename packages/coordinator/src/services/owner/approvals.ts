@@ -49,6 +49,7 @@ const COUNTERS = {
   volume: 'encrypted_volume_changes',
   secrets: 'imported_secret_changes',
   read: 'secret_read_grants',
+  purge: 'purges',
 } as const satisfies Record<ChangeKind, string>;
 
 export function approvalService(context: ServiceContext): ServiceRegistration<PeerClaims> {
@@ -126,7 +127,8 @@ async function readApprove(
 ): Promise<ApproveOperation> {
   const operation = acceptable(() => approveFromWire(request));
   const { action } = operation;
-  if (action.kind === 'read') refuseOlderLeader(context, REVISIONS_SINCE);
+  if (action.kind === 'read' || action.kind === 'purge')
+    refuseOlderLeader(context, REVISIONS_SINCE);
   if (action.kind !== 'manifest') return operation;
   const checkSender = byApprovals(context, { ...operation, approvals: [operation.approval] });
   const { bytes: manifest, digest } = await acceptableManifest(

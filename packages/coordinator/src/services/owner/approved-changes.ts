@@ -24,7 +24,7 @@ export async function approvedChangesOf(
     rotations: pageOf(rotations.records, request.rotationsFrom).map(rotationToWire),
     slotChanges: pageOf(slotChanges, request.slotsFrom).map(slotsToWire),
     rotationCount: BigInt(rotations.count),
-    slotChangeCount: BigInt(slotChanges.length),
+    slotChangeCount: BigInt(slotChanges.at(-1)?.number ?? 0),
     ...(manifest === undefined ? {} : { highWaterMark: context.signing.mark(clusterOf(context)) }),
   };
 }
@@ -36,7 +36,7 @@ function pageOf<Recorded extends RotationRecord | SlotChange>(
   if (from === 0n) return [];
   const page: Recorded[] = [];
   let bytes = 0;
-  for (const record of records.slice(toNumber(from) - 1)) {
+  for (const record of records.slice(Math.max(0, toNumber(from) - (records[0]?.number ?? 1)))) {
     if (bytes > ANSWER_BYTES_MAX) break;
     page.push(record);
     bytes += record.approvals.reduce((sum, { signature }) => sum + signature.byteLength + 64, 256);

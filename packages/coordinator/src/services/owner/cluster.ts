@@ -81,7 +81,9 @@ export function clusterService(context: ServiceContext): ServiceRegistration<Pee
         changeFromWire(request, { case: 'slots', value: request }),
       );
       const { cluster, result } = await commit(context, operation, 'slots-changed');
-      const change = cluster.state.machine.slotChanges[result.number - 1];
+      const change = cluster.state.machine.slotChanges.findLast(
+        ({ number }) => number === result.number,
+      );
       if (change === undefined) throw new Error('an applied change of the slots is recorded');
       context.counters.count('slots_changed');
       return { change: changeToWire(change), clusterId: clusterIdBytes(cluster) };

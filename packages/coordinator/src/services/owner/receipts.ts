@@ -45,6 +45,11 @@ export async function leavesOf(
   const view = await currentView(context);
   const { log } = view;
   return proved(() => {
+    if (request.archived) {
+      const marked = vouched(context, view);
+      const { tree, next = 0 } = log.archived(toNumber(request.from), LEAVES_BYTES_MAX);
+      return { archive: tree, archiveNext: BigInt(next), ...marked };
+    }
     const size = Math.min(toNumber(request.size) || log.size, log.size);
     const from = Math.min(Math.max(toNumber(request.from), log.leavesFrom), size);
     const leaves: Uint8Array[] = [];

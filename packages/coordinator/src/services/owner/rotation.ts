@@ -60,7 +60,9 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
         changeFromWire(request, { case: 'rotation', value: request }),
       );
       const { cluster, result } = await commit(context, operation, 'rotated');
-      const record = cluster.state.machine.rotations.records[result.number - 1];
+      const record = cluster.state.machine.rotations.records.findLast(
+        ({ number }) => number === result.number,
+      );
       if (record === undefined) throw new Error('an applied step of a rotation is recorded');
       context.counters.count('rotation_steps');
       return { record: recordToWire(record), clusterId: clusterIdBytes(cluster) };

@@ -1,5 +1,8 @@
 /** The owners' service for imported secrets: lists their names and applies approved changes. */
+import { field } from '@witan/core';
+import { PURGE_ITEMS_MAX, UNUSED_ITEMS } from '@witan/manifest';
 import { SecretService } from '@witan/protocol';
+import { forgottenVersion, unusedItems } from '@witan/state-machine';
 import { serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
 import { changeFromWire } from '../../peers/operation-wire.ts';
@@ -15,7 +18,8 @@ const PAGE_RECORDS = 4096;
 export function secretService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   return serviceRegistration<typeof SecretService, PeerClaims>(SecretService, {
     listSecrets: async ({ skip }) => {
-      const records = (await currentView(context)).secrets.records();
+      const view = await currentView(context);
+      const records = view.secrets.records();
       const page = records.slice(skip, skip + PAGE_RECORDS);
       // Anybody can list secrets, so this names each field.
       const secrets = page.map(({ name, version, value, timeMs, given, leftOver = false }) => ({
@@ -26,7 +30,21 @@ export function secretService(context: ServiceContext): ServiceRegistration<Peer
         application: given?.application ?? '',
         leftOver,
       }));
-      return { ...anchorsOf(context), secrets, hasMore: skip + page.length < records.length };
+      return {
+        ...anchorsOf(context),
+        secrets,
+        hasMore: skip + page.length < records.length,
+        forgottenVersion: BigInt(forgottenVersion(view)),
+      };
+    },
+
+    listUnused: async ({ skip }) => {
+      const items = unusedItems(await currentView(context));
+      const end = Math.min(skip + PAGE_RECORDS, items.length);
+      const lists: Uint8Array[] = [];
+      for (let at = skip; at < end; at += PURGE_ITEMS_MAX)
+        lists.push(field.encode(UNUSED_ITEMS, items.slice(at, at + PURGE_ITEMS_MAX)));
+      return { ...anchorsOf(context), lists, total: items.length };
     },
 
     changeSecrets: async (request) => {

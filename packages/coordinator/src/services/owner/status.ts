@@ -9,6 +9,7 @@ import {
 } from '@witan/protocol';
 import { encodeFloorCheckpoint } from '@witan/manifest';
 import type { EngineStatus, Phase, RecoveryProgress, Replica } from '@witan/replica';
+import { usageOf, type Usage } from '@witan/state-machine';
 import { isSimulated } from '../../evidence/simulated.ts';
 import { memberToWire } from '../../peers/wire.ts';
 import type { FloorState } from '../../floor/checkpoint-writer.ts';
@@ -78,6 +79,7 @@ export function statusOf(
     generation: BigInt(view.generation),
     issuedIdentities: BigInt(view.issuedCount),
     simulated: isSimulatedCluster(context),
+    limits: limitsOf(context).map(limitToWire),
     members: cluster.members().map((member) => {
       const progress = status.progress.get(member.nodeId);
       const isSelf = member.nodeId === status.nodeId;
@@ -90,6 +92,24 @@ export function statusOf(
       };
     }),
   };
+}
+
+/** The limits of the state and of this replica; none while it is not in a cluster. */
+export function limitsOf({
+  replica: { cluster },
+  connections,
+  trustWatch,
+}: ServiceContext): readonly Usage[] {
+  if (cluster === undefined) return [];
+  return [
+    ...usageOf(cluster.state.machine),
+    { name: 'connections', ...connections() },
+    { name: 'watches', ...trustWatch.usage },
+  ];
+}
+
+function limitToWire({ name, used, limit }: Usage) {
+  return { name, used: BigInt(used), limit: BigInt(limit) };
 }
 
 function sealingToWire({

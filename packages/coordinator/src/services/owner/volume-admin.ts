@@ -19,7 +19,6 @@ export function volumeAdminService(context: ServiceContext): ServiceRegistration
     listVolumes: async ({ workload, skip }) => {
       const view = await currentView(context);
       const anchors = anchorsOf(context);
-      // Records are never deleted or reordered, so an offset is a stable position.
       const records = [...view.volumes.records()].filter(
         ({ name }) => workload === '' || name.workload === workload,
       );

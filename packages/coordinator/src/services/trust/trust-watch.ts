@@ -80,6 +80,10 @@ export class TrustWatch {
     return !this.#isStopped && this.#waiting.size < this.#waitingMax;
   }
 
+  get usage(): { readonly used: number; readonly limit: number } {
+    return { used: this.#waiting.size, limit: this.#waitingMax };
+  }
+
   /**
    * Call after each change of the replica. Staying without a leader also releases the requests: an
    * isolated replica would miss changes, and its next read fails, which sends workloads elsewhere.

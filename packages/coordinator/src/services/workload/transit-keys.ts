@@ -1,8 +1,9 @@
 /** Creates the transit keys that the manifest lists for a workload, and reads them. */
 import { deriveTransitKey } from '@witan/keys';
 import type { Workload } from '@witan/manifest';
-import { transitKeyOf, type StateView } from '@witan/state-machine';
+import { transitKeyOf, transitSaltOf, type StateView } from '@witan/state-machine';
 import { seedInUse } from '../../commands/authorities.ts';
+import { salted } from '../../commands/key-seeds.ts';
 import { seedOf } from '../../commands/seed-parts.ts';
 import {
   clusterOf,
@@ -20,10 +21,11 @@ export async function createTransitKeys(context: ServiceContext, workload: strin
   for (const name of cluster.state.machine.manifest?.workloads.get(workload)?.transitKeys ?? []) {
     if (transitKeyOf(cluster.state.machine, workload, name) !== undefined) continue;
     // A new key must not come from a seed that owners have already replaced.
-    const { rotations } = await currentView(context);
-    const seed = seedInUse((number) => seedOf(cluster, number), rotations.seeds.number);
-    const key = deriveTransitKey(seed, cluster.clusterId, workload, name);
-    const operation = { kind: 'create-transit-key', workload, name, key } as const;
+    const view = await currentView(context);
+    const seed = seedInUse((number) => seedOf(cluster, number), view.rotations.seeds.number);
+    const salt = transitSaltOf(view, workload, name);
+    const key = deriveTransitKey(salted(seed, view, salt), cluster.clusterId, workload, name);
+    const operation = { kind: 'create-transit-key', workload, name, key, salt } as const;
     const { index, result } = await publicly(context.writer.execute(operation, WRITE_MS));
     if (result.kind !== 'transit-key-stored') throw refusalOf(result);
     await publicly(cluster.engine.waitApplied(index, { timeoutMs: READ_MS }));

@@ -26,6 +26,7 @@ import { approvedBy } from '../log-leaves.ts';
 import { liveApprovals, manifestSizeOf, type Proposal } from '../tables/proposals.ts';
 import { conflictOf, refused, type Refused } from '../refusals.ts';
 import { planRevisions } from '../revisions/update.ts';
+import { PURGE } from './purge.ts';
 import { GRANT_READ } from './grant-read.ts';
 import { ROTATE } from './rotate.ts';
 import { SET_MANIFEST } from './set-manifest.ts';
@@ -72,6 +73,7 @@ const CHANGE_COMMANDS: { readonly [Kind in ChangeKind]: ChangeCommandType<Propos
     volume: CHANGE_VOLUME,
     secrets: CHANGE_SECRETS,
     read: GRANT_READ,
+    purge: PURGE,
   };
 
 /** Looks up the command that carries out a change. */

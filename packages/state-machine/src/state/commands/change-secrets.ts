@@ -21,6 +21,13 @@ import {
 } from '@witan/manifest';
 import { approvedBy } from '../log-leaves.ts';
 import { refused, type Refused } from '../refusals.ts';
+import {
+  forgetSecrets,
+  forgettableSecrets,
+  FORGOTTEN_SECRETS,
+  mayStartAtOne,
+  nextSecretVersion,
+} from '../tables/deleted-secrets.ts';
 import { sizeOf, type SecretRecord, type SecretsView } from '../tables/secret-table.ts';
 import type { StateView } from '../view.ts';
 import {
@@ -60,6 +67,7 @@ export const CHANGE_SECRETS: Definition = approvedCommand({
   kind: 'change-secrets',
   change: SECRETS_CHANGE,
   tag: 11,
+  section: FORGOTTEN_SECRETS,
   since: () => 3,
   confidentialFields: { content: field.optional(CONTENT) },
   result: { tag: 7, codec: field.variant<SecretsChanged>('secrets-changed', { count: field.u64 }) },
@@ -81,19 +89,27 @@ export const CHANGE_SECRETS: Definition = approvedCommand({
     const affected = [...(view.manifest?.workloads.values() ?? [])].filter(({ importedSecrets }) =>
       importedSecrets.some((name) => names.has(name)),
     );
+    const isFull = refuseFull(view.secrets, records, 0) !== undefined;
+    const forgotten = isFull ? forgettableSecrets(view) : new Set<string>();
+    for (const name of names) forgotten.delete(name);
     const refusal =
       refuseContent(command, crypto) ??
-      refuseFull(view.secrets, records) ??
+      refuseFull(view.secrets, records, forgotten.size) ??
       refuseLargeWorkload(view.secrets, affected, records);
     if (refusal !== undefined) return refusal;
     const event: LeafEvent = { kind: 'secret', action: change.action, secrets: change.secrets };
     return {
       result: { kind: 'secrets-changed', count: approvals.length },
-      apply({ secrets, proposals }) {
+      apply(state) {
+        const { secrets, proposals } = state;
+        forgetSecrets(state, forgotten);
         for (const record of records) secrets.put(record);
         if (affected.length > 0) secrets.revision = index;
-        proposals.drop('secrets', (other) =>
-          other.change.secrets.some(({ name }) => names.has(name)),
+        proposals.drop(
+          'secrets',
+          (other) =>
+            other.change.secrets.some(({ name }) => names.has(name)) ||
+            (forgotten.size > 0 && refuseSecretChange(view, other.change) !== undefined),
         );
       },
       audit: () => ({
@@ -111,7 +127,8 @@ function refuseSecretChange(view: StateView, change: SecretChange): Refused | un
     if (change.action === 'delete' && record.value === undefined) {
       return refused('SECRET_NOT_SET', name, 'a secret with a value', 'none');
     }
-    const expected = change.action === 'set' ? record.version + 1 : record.version;
+    if (version === 1 && mayStartAtOne(view, name)) continue;
+    const expected = change.action === 'set' ? nextSecretVersion(view, name) : record.version;
     if (version !== expected) return refused('SECRET_VERSION_STALE', name, expected, version);
   }
   return undefined;
@@ -131,12 +148,13 @@ function refuseContent(
   return refused('SECRET_VALUE_DIFFERS', 'values', 'the approved values and salt', 'others');
 }
 
-/** Refuses records that do not fit into the table. */
+/** Refuses records that do not fit into the table. @param freed records that are dropped */
 export function refuseFull(
   table: SecretsView,
   records: readonly SecretRecord[],
+  freed: number,
 ): Refused | undefined {
-  let { size, bytes } = table;
+  let [size, bytes] = [table.size - freed, table.bytes];
   for (const record of records) {
     if (table.get(record.name).version === 0) size += 1;
     bytes += sizeOf(record) - sizeOf(table.get(record.name));

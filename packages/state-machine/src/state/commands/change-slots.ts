@@ -13,6 +13,7 @@ import {
 } from '@witan/core';
 import {
   APPROVALS,
+  SLOT_CHANGES_KEPT_MAX,
   SLOT_LIST,
   SLOTS_CHANGE,
   type Approval,
@@ -92,14 +93,14 @@ export const CHANGE_SLOTS: Definition = approvedCommand({
   precheck: (action, { view }) => refuseSlots(view, action),
 
   outcome({ number, slots }, view, { previousTransition }) {
-    const record = view.slotChanges[number];
+    const record = view.slotChanges.findLast((one) => one.number === number + 1);
     const isIt = record?.transition === previousTransition && record.slots.join() === slots.join();
     if (!isIt) return undefined;
     return { count: record.approvals.length, slotsNumber: BigInt(record.number) };
   },
 
   effect({ slots, approvals, timeMs }, { view, index }) {
-    const number = view.slotChanges.length + 1;
+    const number = (view.slotChanges.at(-1)?.number ?? 0) + 1;
     const { slots: from, head: transition } = view;
     return {
       result: { kind: 'slots-changed', number, slots },
@@ -122,12 +123,13 @@ function refuseSlots(view: StateView, command: SlotsAction): Refused | undefined
   if (manifest === undefined) {
     return refused('SLOTS_NEED_MANIFEST', 'manifest', 'a manifest in force', 'none');
   }
-  if (slotChanges.length >= limits.SLOT_CHANGES_MAX) {
+  const count = slotChanges.at(-1)?.number ?? 0;
+  if (count >= limits.SLOT_CHANGES_MAX && view.versions.inUse < limits.PRUNING_SINCE) {
     const { SLOT_CHANGES_MAX } = limits;
     return refused('SLOT_CHANGES_FULL', 'slots', SLOT_CHANGES_MAX, SLOT_CHANGES_MAX + 1);
   }
-  if (command.number !== slotChanges.length) {
-    return refused('SLOTS_NUMBER_STALE', 'number', slotChanges.length, command.number);
+  if (command.number !== count) {
+    return refused('SLOTS_NUMBER_STALE', 'number', count, command.number);
   }
   const leaving = members.filter(({ slot }) => !from.includes(slot)).map(({ slot }) => slot);
   if (leaving.length > 0) {
@@ -155,10 +157,11 @@ function isExtract(from: readonly SlotName[], to: readonly SlotName[]): boolean 
  * Checks that each change continues the previous one and that the last yields the current slots.
  */
 export function checkSlotChanges(changes: readonly SlotChange[], slots: readonly SlotName[]): void {
+  const first = changes.length < SLOT_CHANGES_KEPT_MAX ? 1 : (changes[0]?.number ?? 1);
   for (const [at, { number, from, approvals }] of changes.entries()) {
     const before = changes[at - 1];
     const follows = before === undefined || before.slots.join() === from.join();
-    if (number !== at + 1 || !follows) throw badValue('slot changes out of order');
+    if (number !== first + at || !follows) throw badValue('slot changes out of order');
     if (approvals.length === 0) throw badValue('a slot change without approvals');
   }
   const newest = changes.at(-1);

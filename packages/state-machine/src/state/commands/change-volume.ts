@@ -22,6 +22,7 @@ import {
   refuseVolume,
   type VolumeRecord,
 } from '../tables/volume-record.ts';
+import { forgetVolumes, FORGOTTEN_VOLUMES } from '../tables/erased-volumes.ts';
 import { putVolume, refuseFull, refuseUnlisted } from './use-volume.ts';
 import {
   approvedCommand,
@@ -51,6 +52,7 @@ export const CHANGE_VOLUME: Definition = approvedCommand({
   kind: 'change-volume',
   change: VOLUME_CHANGE,
   tag: 10,
+  section: FORGOTTEN_VOLUMES,
   since: () => 3,
   result: {
     tag: 6,
@@ -65,15 +67,13 @@ export const CHANGE_VOLUME: Definition = approvedCommand({
   },
 
   effect({ change, approvals, timeMs }, { view }) {
-    const before = view.volumes.get(change);
-    const after = changed(before, change, view.epoch);
+    const { record: after, event } = changedVolume(view, change);
     const volume = volumeNameText(change);
-    const disk = after.accepted ?? { id: before.current?.id ?? '', counter: before.confirmed };
-    const event: LeafEvent = { kind: 'volume', action: change.action, volume, ...disk };
     return {
       result: { kind: 'volume-changed', number: after.changes, count: approvals.length },
       apply(state) {
         putVolume(state, after, timeMs);
+        forgetVolumes(state, view, timeMs);
         state.proposals.drop('volume', (other) => volumeNameText(other.change) === volume);
       },
       audit: () => ({
@@ -106,6 +106,18 @@ function refuseVolumeChange(
     return refuseVolume('VOLUME_UNCHANGED', record, `a volume to ${change.action}`, found);
   }
   return refuseFull(view, change);
+}
+
+/** The record after a change, and its audit entry. */
+export function changedVolume(
+  view: StateView,
+  change: VolumeChange,
+): { readonly record: VolumeRecord; readonly event: LeafEvent } {
+  const before = view.volumes.get(change);
+  const record = changed(before, change, view.epoch);
+  const disk = record.accepted ?? { id: before.current?.id ?? '', counter: before.confirmed };
+  const volume = volumeNameText(change);
+  return { record, event: { kind: 'volume', action: change.action, volume, ...disk } };
 }
 
 function changed(record: VolumeRecord, change: VolumeChange, epoch: number): VolumeRecord {

@@ -27,6 +27,7 @@ import {
   type Issued,
 } from './issue-certificate.ts';
 import { COMMAND_BYTES_MAX } from '../../limits.ts';
+import { PURGE, type PurgeCode, type PurgeCommand, type Purged } from './purge.ts';
 import { ROTATE, type RotateCode, type RotateCommand, type Rotated } from './rotate.ts';
 import {
   SEED_CANDIDATE,
@@ -136,6 +137,7 @@ export type Command =
   | ChangeVolumeCommand
   | ChangeSecretsCommand
   | GrantReadCommand
+  | PurgeCommand
   | RecordAccessCommand;
 
 /** The result of an accepted command. */
@@ -154,6 +156,7 @@ export type Success =
   | VolumeChanged
   | SecretsChanged
   | ReadGranted
+  | Purged
   | AccessRecorded;
 
 /** Refusal codes that are specific to one command. */
@@ -169,6 +172,7 @@ export type CommandCode =
   | ChangeVolumeCode
   | ChangeSecretsCode
   | GrantReadCode
+  | PurgeCode
   | RecordAccessCode;
 
 const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
@@ -186,6 +190,7 @@ const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
   'change-volume': CHANGE_VOLUME,
   'change-secrets': CHANGE_SECRETS,
   'grant-read': GRANT_READ,
+  purge: PURGE,
   'record-access': RECORD_ACCESS,
 };
 
@@ -197,6 +202,7 @@ const PLAIN_KINDS = [
   'change-volume',
   'change-secrets',
   'grant-read',
+  'purge',
   'record-access',
 ] as const;
 

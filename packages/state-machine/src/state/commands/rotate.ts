@@ -5,6 +5,7 @@ import {
   ROTATION_CHANGE,
   rotationText,
   SECRET_VERSION_MAX,
+  SEEDS_MAX,
   SIGNATURE_BYTES,
   type RotationAction,
   type RotationStep,
@@ -15,7 +16,7 @@ import { approvedBy } from '../log-leaves.ts';
 import { refused, type Refused } from '../refusals.ts';
 import { activatedSeed, refuseSeedLeft, refuseSeedStep } from './rotate-seed.ts';
 import { certificateCountOf, phaseFor, type RotationRecord } from '../tables/rotations.ts';
-import { saltFor, SALTS, SALTS_SINCE } from '../tables/salts.ts';
+import { addSalt, saltFor, SALTS, SALTS_SINCE } from '../tables/salts.ts';
 import type { StateView } from '../view.ts';
 import {
   approvedCommand,
@@ -45,7 +46,7 @@ export interface Rotated extends Pick<RotationRecord, 'number' | 'version'> {
 export type RotateCode =
   /** Nothing can be rotated until a manifest names the owners. */
   | 'ROTATION_NEEDS_MANIFEST'
-  /** The limit of recorded rotation steps, or of versions of a secret, is reached. */
+  /** A limit in `limitOf`, or that of the versions of a secret, is reached. */
   | 'ROTATIONS_FULL'
   /** Another rotation step was recorded after the owners signed. */
   | 'ROTATION_NUMBER_STALE'
@@ -89,7 +90,7 @@ export const ROTATE: Definition = approvedCommand<RotateCommand, Rotated, Rotati
   precheck: (action, { view }) => refuseStep(view, action),
 
   outcome({ number, step }, view, { previousTransition }) {
-    const record = view.rotations.records[number];
+    const record = view.rotations.records.findLast((one) => one.number === number + 1);
     const isIt =
       record?.transition === previousTransition && rotationText(record.step) === rotationText(step);
     if (!isIt) return undefined;
@@ -111,9 +112,8 @@ export const ROTATE: Definition = approvedCommand<RotateCommand, Rotated, Rotati
     return {
       result: { kind: 'rotated', number, version },
       apply({ lifecycle, unrenewed, ledger, proposals, sections }) {
-        if (salt !== undefined)
-          sections.set(SALTS, [...(sections.get(SALTS) ?? []), { number, salt }]);
         lifecycle.rotated({ record, certificates, seed }, view);
+        if (salt !== undefined) addSalt(sections, lifecycle.rotations, salt);
         unrenewed.forget();
         if (seed !== undefined) ledger.reshared(seed.shares);
         proposals.drop('rotation');
@@ -140,9 +140,8 @@ function refuseStep(view: StateView, { step, number }: RotationAction): Refused 
   if (manifest === undefined) {
     return refused('ROTATION_NEEDS_MANIFEST', 'manifest', 'a manifest in force', 'none');
   }
-  if (taken >= limits.ROTATIONS_MAX) {
-    return refused('ROTATIONS_FULL', 'rotations', limits.ROTATIONS_MAX, taken + 1);
-  }
+  const [path, used, limit] = limitOf(view, step) ?? ['', 0, 1];
+  if (used >= limit) return refused('ROTATIONS_FULL', path, limit, used + 1);
   if (number !== taken) return refused('ROTATION_NUMBER_STALE', 'number', taken, number);
   if (step.target === 'sealing') return undefined;
   if (step.target === 'confirm') {
@@ -171,6 +170,20 @@ function refuseStep(view: StateView, { step, number }: RotationAction): Refused 
   const blocker = isSeedDue ? 'the next seed prepared' : `the other CA ${other.phase}`;
   const found = isFree ? ca.phase : blocker;
   return refused('ROTATION_STEP_REFUSED', rotationText(step), phaseFor(step.step), found);
+}
+
+/** The limit that a step counts towards, if any. */
+function limitOf(
+  { rotations, versions }: StateView,
+  step: RotationStep,
+): readonly [path: string, used: number, limit: number] | undefined {
+  const { count, pruned, seeds, rootLinks } = rotations;
+  if (versions.inUse < limits.PRUNING_SINCE) return ['rotations', count, limits.ROTATIONS_MAX];
+  if (step.target === 'secret' && rotations.stepOf(`secret ${step.name}`) === undefined)
+    return ['rotated secrets', pruned.size, limits.ROTATED_NAMES_MAX];
+  if (!('step' in step) || step.step !== 'prepare' || step.target === 'mesh-ca') return undefined;
+  if (step.target === 'seed') return ['seeds', seeds.records.length, SEEDS_MAX];
+  return ['roots', rootLinks.length, limits.ROOT_LINKS_MAX];
 }
 
 /** A wrong number of certificates means that the leader prepared the step from a stale state. */

@@ -32,6 +32,7 @@ import type { BootstrapKeys, NewGeneration } from '../tables/ledger.ts';
 import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { changesOwners, OWNER_CHANGES, ownerChangesAfter } from '../tables/owner-changes.ts';
+import { forgetVolumes } from '../tables/erased-volumes.ts';
 import { nextShares } from '../tables/recovery-shares.ts';
 import { conflictOf, refused, type Refused } from '../refusals.ts';
 import { planRevisions, type RevisionsUpdate } from '../revisions/update.ts';
@@ -136,6 +137,7 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
         lifecycle.manifestSet(next, context.index, issued.values());
         unrenewed.forget();
         proposals.clear();
+        forgetVolumes(state, context.view, timeMs);
       },
       audit: () => ({ timeMs, events: eventsOf(next) }),
     };

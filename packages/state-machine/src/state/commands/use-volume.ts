@@ -34,6 +34,7 @@ import {
   type DiskVersion,
   type VolumeRecord,
 } from '../tables/volume-record.ts';
+import { forgetVolumes } from '../tables/erased-volumes.ts';
 import type { PodInstance } from '../tables/volume-table.ts';
 
 /** Begins a volume on a blank disk. The serving replica chooses a random ID and key. */
@@ -146,7 +147,10 @@ export const USE_VOLUME: CommandType<UseVolumeCommand, VolumeUsed> = {
     const disk = { id: current?.id ?? '', counter: step.kind === 'create' ? 0 : issued };
     return {
       result: { kind: 'volume-used', ...disk, sizeBytes },
-      apply: (state) => putVolume(state, after, timeMs),
+      apply(state) {
+        putVolume(state, after, timeMs);
+        if (step.kind === 'create') forgetVolumes(state, view, timeMs);
+      },
       audit: () => ({ timeMs, events: eventsOf(command, before, after) }),
     };
   },

@@ -14,6 +14,7 @@ import {
 } from '@witan/core';
 import type { CommandType } from './command-type.ts';
 import { MEMBERS_MAX } from '../../limits.ts';
+import { forgetVolumes } from '../tables/erased-volumes.ts';
 import { refused } from '../refusals.ts';
 
 /** The highest state version that one member supports. */
@@ -114,7 +115,8 @@ export const USE_VERSION: CommandType<UseVersionCommand, VersionInUse> = {
   }),
   result: { codec: field.variant<VersionInUse>('version-in-use', { version: field.u64 }) },
 
-  decide(command, { view: { members, versions } }) {
+  decide(command, { view }) {
+    const { members, versions } = view;
     const sorted = (ids: readonly IncarnationId[]) => ids.toSorted().join(',');
     const expected = sorted(members.map(({ incarnation }) => incarnation));
     const found = sorted(command.members.map(({ incarnation }) => incarnation));
@@ -134,6 +136,7 @@ export const USE_VERSION: CommandType<UseVersionCommand, VersionInUse> = {
         // This replica is a member at this log index, so the leader has checked its version.
         assert(command.version <= state.stateVersion, 'no member has less than the version in use');
         state.versions.use(command);
+        forgetVolumes(state, view, 0);
       },
     };
   },

@@ -2,7 +2,12 @@
 import type { Sha256Hex } from '@witan/core';
 import type { RevisionRecord, Workload } from '@witan/manifest';
 import { recordOf, type GivenValue, type RevisionsView } from '../tables/revision-table.ts';
-import { sizeOf, type SecretRecord, type SecretsView } from '../tables/secret-table.ts';
+import {
+  sizeOf,
+  type SecretRecord,
+  type SecretsView,
+  type StoredSecrets,
+} from '../tables/secret-table.ts';
 import type { StateView } from '../view.ts';
 
 /** A secret, and where its value comes from. */
@@ -18,10 +23,10 @@ export interface CurrentSecret extends SecretRecord {
  * already, so that there is always room for them when their application is removed.
  */
 export class CurrentSecrets implements SecretsView {
-  readonly table: SecretsView;
+  readonly table: StoredSecrets;
   readonly #revisions: RevisionsView;
 
-  constructor(table: SecretsView, revisions: RevisionsView) {
+  constructor(table: StoredSecrets, revisions: RevisionsView) {
     this.table = table;
     this.#revisions = revisions;
   }
@@ -59,7 +64,7 @@ export class CurrentSecrets implements SecretsView {
     return isLeft && stored.value ? { ...stored, leftOver: true } : stored;
   }
 
-  /** Under one manifest, no record is removed or reordered. */
+  /** The order changes only with the manifest or the `forgottenVersion`. */
   records(): readonly CurrentSecret[] {
     const stored = [...this.table.records()].map(({ name }) => name);
     return [...new Set([...this.#givenNames(), ...stored])].map((name) => this.get(name));

@@ -6,6 +6,7 @@ import type { Sha256Hex, UnixMillis } from '@witan/core';
 import {
   checkAttachments,
   decodeRevision,
+  IMPORTED_NAMES_MAX,
   ManifestError,
   valuesName,
   type Attachments,
@@ -13,13 +14,14 @@ import {
   type RevisionRecord,
   type ValidatedManifest,
 } from '@witan/manifest';
-import { REVISIONS_BYTES_MAX, REVISIONS_RESERVE_BYTES } from '../../limits.ts';
+import { DELETED_KEPT_MAX, REVISIONS_BYTES_MAX, REVISIONS_RESERVE_BYTES } from '../../limits.ts';
 import { refuseFull, refuseLargeWorkload } from '../commands/change-secrets.ts';
 import type { DecideContext, MutableState } from '../commands/command-type.ts';
 import { refused, type Refused } from '../refusals.ts';
 import { recordOf, REVISIONS, storedSize } from '../tables/revision-table.ts';
 import type { Definition, Item, RevisionsView } from '../tables/revision-table.ts';
-import { SecretTable, type SecretRecord } from '../tables/secret-table.ts';
+import { forgetSecrets, forgettableSecrets } from '../tables/deleted-secrets.ts';
+import { SecretTable, type SecretRecord, type StoredSecrets } from '../tables/secret-table.ts';
 import { findContent } from './content.ts';
 import { CurrentSecrets } from './secrets.ts';
 
@@ -47,6 +49,11 @@ class Draft implements RevisionsView {
 
   get(digest: Sha256Hex): Item | undefined {
     return this.items.get(digest) ?? this.#active.get(digest);
+  }
+
+  /** Includes the items that the update deletes. */
+  values(): Iterable<Item> {
+    return [...this.#active.values(), ...this.items.values()];
   }
 
   /** Adds or removes the references of one revision. */
@@ -116,13 +123,14 @@ export function planRevisions(
   );
   for (const name of changed) countRevisions(draft, name, next, context);
   const moved = redefine(draft, changed, next, timeMs, context);
-  const table = new SecretTable();
-  for (const record of [...view.secrets.table.records(), ...moved]) table.put(record);
-  const secrets = new CurrentSecrets(table, draft);
+  const secrets = new CurrentSecrets(withRecords(view.secrets.table, moved), draft);
+  const isCrowded =
+    secrets.table.deleted.size > DELETED_KEPT_MAX || secrets.size > IMPORTED_NAMES_MAX;
+  const forgotten = isCrowded ? forgettableSecrets(view, next, draft) : new Set<string>();
   const workloads = Map.groupBy(next.workloads.values(), ({ application }) => application);
   let refusal =
     refuseLargeWorkload(secrets, next.workloads.values()) ??
-    refuseFull(secrets, []) ??
+    refuseFull(secrets, [], forgotten.size) ??
     refuseGrowth(draft, next, context);
   for (const name of changed) {
     for (const digest of next.applications.get(name)?.accepted ?? []) {
@@ -137,8 +145,16 @@ export function planRevisions(
     for (const item of draft.items.values()) revisions.put(item);
     revisions.definitions = draft.definitions;
     for (const record of moved) state.secrets.put(record);
+    forgetSecrets(state, forgotten);
   };
   return refusal ?? { added: addedBy(draft, view.revisions), apply };
+}
+
+function withRecords(stored: StoredSecrets, added: readonly SecretRecord[]): StoredSecrets {
+  if (added.length === 0) return stored;
+  const table = new SecretTable();
+  for (const record of [...stored.records(), ...added]) table.put(record);
+  return table;
 }
 
 /**

@@ -15,20 +15,31 @@ import {
 } from '@witan/core';
 import {
   decodeLeaf,
+  isOwnersLeaf,
+  joinSparse,
   leafBytes,
   leafHash,
   MerkleLog,
+  openSparse,
+  sliceSparse,
+  sparseLeaf,
+  type SparseLeaf,
+  type SparseTree,
   type LeafPosition,
   type LogLeaf,
   type TreeHead,
 } from '@witan/manifest';
-import { LeafWindow } from './leaf-window.ts';
+import { PRUNING_SINCE } from '../../limits.ts';
+import { AuditArchive } from './audit-archive.ts';
+import { LeafWindow, PAGE } from './leaf-window.ts';
 
 /** Read access to the log. Proofs throw ManifestError MERKLE_OUT_OF_RANGE or MERKLE_PRUNED. */
 export interface AuditLogView {
   readonly size: number;
-  /** Index of the oldest leaf whose content is still stored. */
+  /** All leaves from this index on are stored. Of earlier ones, only owners' changes are. */
   readonly leavesFrom: number;
+  /** Total size of the leaves from `leavesFrom` on. */
+  readonly bytes: number;
   head(): TreeHead;
   /** Returns undefined if the leaf was pruned or does not exist yet. */
   leafBytes(index: number): Uint8Array | undefined;
@@ -36,6 +47,11 @@ export interface AuditLogView {
    * Returns the first stored leaf whose `place` is at least `value`, or `size` if there is none.
    */
   firstFrom(place: 'index' | 'epoch' | 'generation', value: number): number;
+  /**
+   * Returns the stored leaves between `from` and `leavesFrom`, as a sparse tree of the whole log.
+   * `next` is set if it ends early, at about `bytesMax`.
+   */
+  archived(from: number, bytesMax: number): { tree: Uint8Array; next: number | undefined };
   frontier(size: number): readonly Uint8Array[];
   inclusionProof(index: number, size: number): readonly Uint8Array[];
   consistencyProof(before: number, size: number): readonly Uint8Array[];
@@ -43,8 +59,12 @@ export interface AuditLogView {
 
 /** Number of leaves to verify before yielding. */
 const SLICE = 512;
+/** A clock that goes back further than this was wrong before, and later leaves do not inherit it. */
+const CORRECTION_MS = 2 * 60 * 60 * 1000;
 
 export class AuditLog implements AuditLogView {
+  /** Stored in a section of its own. */
+  archive: AuditArchive = new AuditArchive();
   readonly #crypto: Crypto;
   readonly #tree: MerkleLog;
   readonly #leaves: LeafWindow;
@@ -66,24 +86,45 @@ export class AuditLog implements AuditLogView {
     return this.#leaves.first;
   }
 
+  get bytes(): number {
+    return this.#leaves.bytes;
+  }
+
   head(): TreeHead {
     return this.#tree.head();
   }
 
   leafBytes(index: number): Uint8Array | undefined {
-    return this.#leaves.get(index);
+    return this.#leaves.get(index) ?? this.#archivedLeaf(index)?.bytes;
   }
 
   firstFrom(place: 'index' | 'epoch' | 'generation', value: number): number {
-    let [low, high] = [this.leavesFrom, this.size];
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      const bytes = this.leafBytes(middle);
+    const isReached = (bytes: Uint8Array | undefined): boolean => {
       assert(bytes !== undefined, 'kept leaves have no gap');
-      if (decodeLeaf(bytes)[place] < value) low = middle + 1;
-      else high = middle;
+      return decodeLeaf(bytes)[place] >= value;
+    };
+    const first = firstWhere(this.leavesFrom, this.size, (at) => isReached(this.#leaves.get(at)));
+    if (first > this.leavesFrom) return first;
+    const firstIn = (at: number): number | undefined =>
+      this.#leavesOfTile(at).find(({ bytes }) => isReached(bytes))?.index;
+    const tile = firstWhere(0, this.archive.tiles.length, (at) => firstIn(at) !== undefined);
+    return firstIn(tile) ?? first;
+  }
+
+  archived(from: number, bytesMax: number): ReturnType<AuditLogView['archived']> {
+    const parts: SparseTree[] = [];
+    const whole = () => joinSparse({ start: 0, end: this.size }, parts, this.#tree).bytes;
+    let room = bytesMax;
+    for (const tile of this.archive.tiles.slice(this.#tileAt(from))) {
+      if (tile.bytes.byteLength > room) {
+        const { slice, next } = sliceSparse(tile, from, room, this.#crypto);
+        parts.push(slice);
+        return { tree: whole(), next };
+      }
+      parts.push(tile);
+      room -= tile.bytes.byteLength;
     }
-    return low;
+    return { tree: whole(), next: undefined };
   }
 
   frontier(size: number): readonly Uint8Array[] {
@@ -91,17 +132,26 @@ export class AuditLog implements AuditLogView {
   }
 
   inclusionProof(index: number, size: number): readonly Uint8Array[] {
-    return this.#tree.inclusionProof(index, size);
+    const archived = size >= this.leavesFrom ? this.#archivedLeaf(index) : undefined;
+    if (archived === undefined) return this.#tree.inclusionProof(index, size);
+    return [...archived.path, ...this.#tree.tileProof(index, size)];
   }
 
   consistencyProof(before: number, size: number): readonly Uint8Array[] {
     return this.#tree.consistencyProof(before, size);
   }
 
-  /** If the leaf has no time or the clock went backwards, the latest known time is used. */
-  append(leaf: LogLeaf): void {
+  /**
+   * If the leaf has no time or the clock went backwards, the latest known time is used.
+   *
+   * @param stateVersion the version in use
+   */
+  append(leaf: LogLeaf, stateVersion: number = 0): void {
     const before = this.#newest;
-    const timeMs = unixMillis(Math.max(leaf.timeMs, before?.timeMs ?? 0));
+    const archives = stateVersion >= PRUNING_SINCE;
+    const latest = Math.max(leaf.timeMs, before?.timeMs ?? 0);
+    const isCorrected = archives && leaf.timeMs > 0 && latest - leaf.timeMs > CORRECTION_MS;
+    const timeMs = isCorrected ? leaf.timeMs : unixMillis(latest);
     const placed = { ...leaf, timeMs };
     const rises =
       before === undefined ||
@@ -111,8 +161,33 @@ export class AuditLog implements AuditLogView {
     assert(rises, 'places of leaves only rise');
     const bytes = leafBytes(placed);
     this.#tree.append(leafHash(bytes, this.#crypto));
-    this.#leaves.append(bytes);
+    this.#leaves.append(bytes, archives ? (start) => this.#archivePage(start) : undefined);
+    if (archives) this.archive.prune(this.#tree.tilesFrom);
     this.#newest = placed;
+  }
+
+  #archivePage(start: number): void {
+    const [end, kept] = [start + PAGE, [] as SparseTree[]];
+    for (let index = start; index < end; index += 1) {
+      const leaf = this.#leaves.get(index);
+      if (leaf !== undefined && isOwnersLeaf(leaf)) kept.push(sparseLeaf(index, leaf));
+    }
+    if (kept.length > 0) this.archive.add(joinSparse({ start, end }, kept, this.#tree));
+  }
+
+  /** The position of the first archived tile that ends after a leaf. */
+  #tileAt(index: number): number {
+    const { tiles } = this.archive;
+    return firstWhere(0, tiles.length, (at) => index < (tiles[at]?.end ?? 0));
+  }
+
+  #leavesOfTile(at: number): readonly SparseLeaf[] {
+    const tile = this.archive.tiles[at];
+    return tile === undefined ? [] : openSparse(tile, this.#crypto).leaves;
+  }
+
+  #archivedLeaf(index: number): SparseLeaf | undefined {
+    return this.#leavesOfTile(this.#tileAt(index)).find((one) => one.index === index);
   }
 
   /** Writes the log as it is at the time of the call. */
@@ -134,4 +209,11 @@ export class AuditLog implements AuditLogView {
     }
     return new AuditLog(crypto, { tree, leaves });
   }
+}
+
+/** Binary search for the first number from `low` that passes a test, or else `high`. */
+function firstWhere(low: number, high: number, test: (at: number) => boolean): number {
+  if (low >= high) return high;
+  const middle = Math.floor((low + high) / 2);
+  return test(middle) ? firstWhere(low, middle, test) : firstWhere(middle + 1, high, test);
 }

@@ -13,7 +13,8 @@ import {
 import { LOG_LEAF_BYTES_MAX } from '@witan/manifest';
 import * as limits from '../../limits.ts';
 
-const PAGE = 256;
+/** Equal to the size of a tile in `LOG_LIMITS`. */
+export const PAGE = 256;
 
 interface Page {
   readonly packed: Uint8Array;
@@ -52,16 +53,24 @@ export class LeafWindow {
     return this.#first;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Index after the latest leaf. */
   get end(): number {
     return this.#first + this.#pages.length * PAGE + this.#open.length;
   }
 
-  append(leaf: Uint8Array): void {
+  /** @param beforeDrop is called with the first index of each page that is about to be dropped */
+  append(leaf: Uint8Array, beforeDrop?: (start: number) => void): void {
     this.#open.push(leaf);
     this.#bytes += leaf.byteLength;
     if (this.end % PAGE === 0) this.#close();
-    while (this.#isFull()) this.#drop();
+    while (this.#isFull()) {
+      beforeDrop?.(this.#first);
+      this.#drop();
+    }
   }
 
   /** Returns undefined if the leaf was pruned or does not exist yet. */

@@ -1,6 +1,6 @@
 /**
  * The content that the active manifest's revisions refer to, stored once per digest, and an index
- * of the secrets that its current revisions define. Only a manifest update changes it.
+ * of the secrets that its current revisions define.
  */
 import {
   badValue,
@@ -62,6 +62,7 @@ export interface RevisionsView {
   readonly bytes: number;
   readonly definitions: ReadonlyMap<string, Definition>;
   get(digest: Sha256Hex): Item | undefined;
+  values(): Iterable<Item>;
 }
 
 const DOCUMENT = field.bytes(DOCUMENT_BYTES_MAX);
@@ -106,6 +107,10 @@ export class RevisionTable implements RevisionsView {
 
   get(digest: Sha256Hex): Item | undefined {
     return this.#items.get(digest);
+  }
+
+  values(): Iterable<Item> {
+    return this.#items.values();
   }
 
   /** Stores an item, or deletes it if it has no uses. */

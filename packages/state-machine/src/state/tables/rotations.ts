@@ -14,7 +14,14 @@ import {
   type Sha256Hex,
   type UnixMillis,
 } from '@witan/core';
-import { APPROVALS, ROTATION_STEP, type Approval, type RotationStep } from '@witan/manifest';
+import {
+  APPROVALS,
+  ROTATION_STEP,
+  ROTATIONS_KEPT_MAX,
+  SECRET_KEEP_MAX,
+  type Approval,
+  type RotationStep,
+} from '@witan/manifest';
 import * as limits from '../../limits.ts';
 import { PHASE, Seeds, type SeedsView } from './seeds.ts';
 
@@ -58,6 +65,12 @@ export interface RootLink {
   readonly cross: Uint8Array;
 }
 
+/** Pruned steps that stay for each name: those of all versions that a pod can receive. */
+const PER_NAME_MAX = SECRET_KEEP_MAX + 1;
+/** All stored steps. Each of the latest can add a name after the limit of names is reached. */
+export const RECORDS_STORED_MAX: number =
+  (limits.ROTATED_NAMES_MAX + 2 * ROTATIONS_KEPT_MAX) * PER_NAME_MAX;
+
 const IDLE: CaState = {
   phase: 'idle',
   newest: 0,
@@ -91,7 +104,12 @@ const CA = field.struct<CaState>({
 export interface RotationsView {
   /** Number of steps so far. */
   readonly count: number;
+  /** The latest steps, oldest first. */
   readonly records: readonly RotationRecord[];
+  /** Earlier steps that still have an effect, by `subjectOf`, and without their approvals. */
+  readonly pruned: ReadonlyMap<string, readonly RotationRecord[]>;
+  /** Returns the latest step with this `subjectOf`, or the one that created a version. */
+  stepOf(subject: string, version?: number): RotationRecord | undefined;
   readonly root: CaState;
   readonly meshCa: CaState;
   /** All root CA changes, oldest first. The latest may not be active yet. */
@@ -110,6 +128,9 @@ export interface RotationsView {
 
 export class Rotations implements RotationsView {
   readonly #records: RotationRecord[] = [];
+  readonly pruned: Map<string, readonly RotationRecord[]> = new Map();
+  /** The `records` by `subjectOf`. */
+  readonly #bySubject = new Map<string, RotationRecord[]>();
   readonly #links: RootLink[] = [];
   readonly seeds: Seeds;
   #root: CaState = IDLE;
@@ -139,10 +160,13 @@ export class Rotations implements RotationsView {
     return this.#links;
   }
 
+  stepOf(subject: string, version?: number): RotationRecord | undefined {
+    const isIt = (one: RotationRecord): boolean => one.version === (version ?? one.version);
+    return this.#bySubject.get(subject)?.findLast(isIt) ?? this.pruned.get(subject)?.findLast(isIt);
+  }
+
   secretVersion(name: string): number {
-    const newest = this.#records.findLast(
-      ({ step }) => step.target === 'secret' && step.name === name,
-    );
+    const newest = this.stepOf(`secret ${name}`);
     return Math.max(newest?.version ?? 0, this.seeds.raisedTo(name));
   }
 
@@ -156,10 +180,7 @@ export class Rotations implements RotationsView {
 
   /** Returns the seed number of a CA that a rotation created. */
   #seedOf(target: 'root' | 'mesh-ca', rotation: number): number | undefined {
-    const made = this.#records.find(
-      ({ step, version }) =>
-        step.target === target && step.step === 'prepare' && version === rotation,
-    );
+    const made = this.stepOf(target, rotation);
     return made === undefined ? undefined : this.seeds.atIndex(made.index);
   }
 
@@ -172,8 +193,8 @@ export class Rotations implements RotationsView {
     certificates: readonly Uint8Array[],
     inUse: { readonly root: Uint8Array; readonly meshCa: Uint8Array },
   ): void {
-    assert(record.number === this.#records.length + 1, 'steps of rotations have no gap');
-    this.#records.push(record);
+    assert(record.number === this.count + 1, 'steps of rotations have no gap');
+    this.#store(record);
     const { step, index } = record;
     const [first, second] = certificates;
     if (step.target === 'mesh-ca') {
@@ -194,25 +215,68 @@ export class Rotations implements RotationsView {
     this.#meshCa = { ...IDLE, newest: this.#meshCa.newest };
   }
 
+  #store(record: RotationRecord): void {
+    this.#records.push(record);
+    const added = subjectOf(record.step);
+    if (added !== undefined && this.#bySubject.get(added)?.push(record) === undefined)
+      this.#bySubject.set(added, [record]);
+    const oldest = this.#records.length > ROTATIONS_KEPT_MAX ? this.#records.shift() : undefined;
+    const subject = oldest && subjectOf(oldest.step);
+    if (oldest === undefined || subject === undefined) return;
+    const later = this.#bySubject.get(subject) ?? [];
+    later.shift();
+    if (later.length === 0) this.#bySubject.delete(subject);
+    const kept = [...(this.pruned.get(subject) ?? []), { ...oldest, approvals: [] }];
+    this.pruned.set(subject, kept.slice(-PER_NAME_MAX));
+  }
+
+  /** All stored steps, oldest first. */
+  stored(): readonly RotationRecord[] {
+    const pruned = [...this.pruned.values()].flat().sort((a, b) => a.number - b.number);
+    return [...pruned, ...this.#records];
+  }
+
+  /**
+   * A new seed changes every version of a secret that the manifest does not list, so its pruned
+   * steps no longer keep a retired value from returning (I15).
+   */
+  seedActivated(listed: ReadonlyMap<string, unknown>): void {
+    for (const [subject, [first]] of this.pruned) {
+      if (first?.step.target === 'secret' && !listed.has(first.step.name))
+        this.pruned.delete(subject);
+    }
+  }
+
   write(writer: CanonicalWriter): void {
-    writer.list(this.#records, RECORD.write);
+    writer.list(this.stored(), RECORD.write);
     for (const ca of [this.#root, this.#meshCa]) CA.write(writer, ca);
     writer.list(this.#links, LINK.write);
   }
 
   static read(reader: CanonicalReader, seeds: Seeds): Rotations {
     const rotations = new Rotations(seeds);
-    const records = reader.list(limits.ROTATIONS_MAX, RECORD.read);
-    for (const [at, { number, approvals }] of records.entries()) {
-      if (number !== at + 1) throw badValue('rotation steps out of order');
-      if (approvals.length === 0) throw badValue('a rotation step without approvals');
+    const records = reader.list(RECORDS_STORED_MAX, RECORD.read);
+    const firstKept = records.length - ROTATIONS_KEPT_MAX;
+    for (const [at, record] of records.entries()) {
+      const gap = record.number - rotations.count - 1;
+      if (gap < 0 || (gap > 0 && at > firstKept)) throw badValue('rotation steps out of order');
+      if (at >= firstKept && record.approvals.length === 0)
+        throw badValue('a rotation step without approvals');
+      rotations.#store(record);
     }
-    rotations.#records.push(...records);
     rotations.#root = checkCa(CA.read(reader));
     rotations.#meshCa = checkCa(CA.read(reader));
-    rotations.#links.push(...reader.list(limits.ROTATIONS_MAX, LINK.read));
+    rotations.#links.push(...reader.list(limits.ROOT_LINKS_MAX, LINK.read));
     return rotations;
   }
+}
+
+/** What a step has a lasting effect on, if anything. */
+export function subjectOf(step: RotationStep): string | undefined {
+  if (step.target === 'secret') return `secret ${step.name}`;
+  if (step.target === 'confirm') return step.target;
+  const isCa = step.target === 'root' || step.target === 'mesh-ca';
+  return isCa && step.step === 'prepare' ? step.target : undefined;
 }
 
 /** Returns the number of certificates that the leader must create for a step. */

@@ -5,9 +5,9 @@
  */
 import { field, type Sha256Hex } from '@witan/core';
 import type { RotationStep } from '@witan/manifest';
-import { ROTATIONS_MAX } from '../../limits.ts';
-import type { Section } from '../../encoding/sections.ts';
+import type { Section, Sections } from '../../encoding/sections.ts';
 import type { StateView } from '../view.ts';
+import { RECORDS_STORED_MAX, subjectOf, type Rotations } from './rotations.ts';
 
 /** The state version from which rotations are salted. Earlier ones keep their values (I8). */
 export const SALTS_SINCE: number = 4;
@@ -20,7 +20,10 @@ interface Salt {
 
 export const SALTS: Section<readonly Salt[]> = {
   tag: 4,
-  codec: field.list(ROTATIONS_MAX, field.struct<Salt>({ number: field.u64, salt: field.digest })),
+  codec: field.list(
+    RECORDS_STORED_MAX,
+    field.struct<Salt>({ number: field.u64, salt: field.digest }),
+  ),
 };
 
 /** The epoch of the latest recovery that may have lost changes; 0 if there was none. */
@@ -37,7 +40,8 @@ export function saltFor(
   view: Pick<StateView, 'recoveries' | 'recoveryHead'>,
   step: RotationStep,
 ): Sha256Hex | undefined {
-  return nameOf(step) !== undefined && lossEpochOf(view) > 0 ? view.recoveryHead : undefined;
+  const derives = step.target !== 'confirm' && subjectOf(step) !== undefined;
+  return derives && lossEpochOf(view) > 0 ? view.recoveryHead : undefined;
 }
 
 /**
@@ -50,16 +54,14 @@ export function saltOf(
   name: 'root' | 'mesh-ca' | `secret ${string}`,
   version: number,
 ): Sha256Hex | undefined {
-  if (version === 0) return undefined;
-  return sections.get(SALTS)?.find(({ number }) => {
-    const record = rotations.records[number - 1];
-    return record?.version === version && nameOf(record.step) === name;
-  })?.salt;
+  const salts = version === 0 ? undefined : sections.get(SALTS);
+  const step = salts && rotations.stepOf(name, version);
+  return step && salts.findLast(({ number }) => number === step.number)?.salt;
 }
 
-/** What a step derives a new value for, if anything. */
-function nameOf(step: RotationStep): string | undefined {
-  if (step.target === 'secret') return `secret ${step.name}`;
-  const isCa = step.target === 'root' || step.target === 'mesh-ca';
-  return isCa && step.step === 'prepare' ? step.target : undefined;
+/** Stores the salt of the latest step, and drops those of steps that are no longer stored. */
+export function addSalt(sections: Sections, rotations: Rotations, salt: Sha256Hex): void {
+  const stored = new Set(rotations.stored().map(({ number }) => number));
+  const kept = sections.get(SALTS)?.filter(({ number }) => stored.has(number)) ?? [];
+  sections.set(SALTS, [...kept, { number: rotations.count, salt }]);
 }

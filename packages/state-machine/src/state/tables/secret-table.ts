@@ -1,6 +1,6 @@
 /**
- * The current values of imported secrets. A deleted secret keeps its record without a value, so
- * that its versions are never reused.
+ * The current values of imported secrets. A deleted secret keeps its record without a value, until
+ * deleted-secrets.ts drops it.
  */
 import {
   badValue,
@@ -45,6 +45,12 @@ export interface SecretsView {
   records(): Iterable<SecretRecord>;
 }
 
+/** The secret table alone. */
+export interface StoredSecrets extends SecretsView {
+  /** The names of the records without a value, in no particular order. */
+  readonly deleted: ReadonlySet<string>;
+}
+
 const RECORD = field.struct<SecretRecord>({
   name: field.text(IMPORTED_NAME_CHARS_MAX),
   version: field.u64,
@@ -52,13 +58,14 @@ const RECORD = field.struct<SecretRecord>({
   timeMs: field.time,
 });
 
-export class SecretTable implements SecretsView {
+export class SecretTable implements StoredSecrets {
   revision: number = 0;
+  readonly deleted: Set<string> = new Set();
   readonly #records = new Map<string, SecretRecord>();
   #bytes = 0;
 
   get isEmpty(): boolean {
-    return this.size === 0;
+    return this.size === 0 && this.revision === 0;
   }
 
   get size(): number {
@@ -80,6 +87,13 @@ export class SecretTable implements SecretsView {
   put(record: SecretRecord): void {
     this.#bytes += sizeOf(record) - sizeOf(this.get(record.name));
     this.#records.set(record.name, record);
+    if (record.value === undefined) this.deleted.add(record.name);
+    else this.deleted.delete(record.name);
+  }
+
+  /** Drops the record of a deleted secret. */
+  forget(name: string): void {
+    if (this.deleted.delete(name)) this.#records.delete(name);
   }
 
   /** Writes the table as it is at the time of the call. */

@@ -109,8 +109,11 @@ export type VolumeCode =
 /** A recovery can lose issued counters, so each epoch begins above those of all earlier epochs. */
 const COUNTERS_PER_EPOCH = 1_000_000_000;
 
-/** The record of a name that was never used. */
-export function emptyRecord({ workload, volume, ordinal }: VolumeName): VolumeRecord {
+/** The record of a name that was never used, or only with counters up to `erasedUpTo`. */
+export function emptyRecord(
+  { workload, volume, ordinal }: VolumeName,
+  erasedUpTo: number = 0,
+): VolumeRecord {
   return {
     name: { workload, volume, ordinal },
     state: 'creating',
@@ -119,8 +122,8 @@ export function emptyRecord({ workload, volume, ordinal }: VolumeName): VolumeRe
     confirmed: 0,
     confirmedAtMs: unixMillis(0),
     pendingFrom: undefined,
-    issued: 0,
-    erasedUpTo: 0,
+    issued: erasedUpTo,
+    erasedUpTo,
     holder: undefined,
     accepted: undefined,
     changes: 0,

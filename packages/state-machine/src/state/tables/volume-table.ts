@@ -1,6 +1,6 @@
 /**
- * The records of encrypted volumes, and the certificates that were issued for an ordinal. A volume
- * record is never deleted, so that an erasure is permanent. A certificate's entry is pruned with
+ * The records of encrypted volumes, and the certificates that were issued for an ordinal. Only
+ * erased-volumes.ts deletes volume records. A certificate's entry is pruned with
  * its record in the `IssuedTable`, which bounds their number.
  */
 import {
@@ -65,6 +65,10 @@ const CERTIFICATE = field.struct<InstanceCertificate>({
 });
 
 export class VolumeTable implements VolumesView {
+  /** The highest counter of a dropped record. Snapshots store it in `FORGOTTEN_VOLUMES`. */
+  forgottenUpTo: number = 0;
+  /** The erased volumes by name, in no particular order. */
+  readonly erased: Map<string, VolumeRecord> = new Map();
   readonly #records = new Map<string, VolumeRecord>();
   readonly #certificates = new Map<string, InstanceCertificate>();
   /** Serial numbers of holders' certificates, by ordinal. Derived from `#certificates`. */
@@ -73,7 +77,7 @@ export class VolumeTable implements VolumesView {
 
   /** Snapshots omit an empty table. */
   get isEmpty(): boolean {
-    return this.#records.size === 0 && this.#certificates.size === 0;
+    return this.#records.size + this.#certificates.size + this.#revocations === 0;
   }
 
   get size(): number {
@@ -86,7 +90,7 @@ export class VolumeTable implements VolumesView {
   }
 
   get(name: VolumeName): VolumeRecord {
-    return this.#records.get(volumeNameText(name)) ?? emptyRecord(name);
+    return this.#records.get(volumeNameText(name)) ?? emptyRecord(name, this.forgottenUpTo);
   }
 
   records(): Iterable<VolumeRecord> {
@@ -114,7 +118,7 @@ export class VolumeTable implements VolumesView {
   put(record: VolumeRecord, timeMs: UnixMillis): boolean {
     const { name } = record;
     const tokenSha256 = this.get(name).holder?.tokenSha256;
-    this.#records.set(volumeNameText(name), record);
+    this.#store(volumeNameText(name), record);
     if (tokenSha256 === undefined || tokenSha256 === record.holder?.tokenSha256) return false;
     const revoked = [...this.serialsOf(name)]
       .flatMap((serial) => this.#certificates.get(serial) ?? [])
@@ -123,6 +127,19 @@ export class VolumeTable implements VolumesView {
     for (const one of revoked) this.#certificates.set(one.serial, { ...one, revokedAtMs: timeMs });
     this.#revocations += 1;
     return true;
+  }
+
+  #store(name: string, record: VolumeRecord): void {
+    this.#records.set(name, record);
+    if (record.state === 'erased') this.erased.set(name, record);
+    else this.erased.delete(name);
+  }
+
+  /** Drops the record of an erased volume. */
+  forget({ name, erasedUpTo }: VolumeRecord): void {
+    this.forgottenUpTo = Math.max(this.forgottenUpTo, erasedUpTo);
+    this.#records.delete(volumeNameText(name));
+    this.erased.delete(volumeNameText(name));
   }
 
   /**
@@ -170,7 +187,7 @@ export class VolumeTable implements VolumesView {
       const record = VOLUME_RECORD.read(from);
       const name = volumeNameText(record.name);
       if (table.#records.has(name)) throw badValue('a duplicate volume');
-      table.#records.set(name, record);
+      table.#store(name, record);
     });
     yield* readList(reader, limits.ISSUED_MAX, (from) => {
       const certificate = CERTIFICATE.read(from);

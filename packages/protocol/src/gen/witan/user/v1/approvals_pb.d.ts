@@ -73,6 +73,14 @@ export declare type ProposedAction = Message<"witan.user.v1.ProposedAction"> & {
      */
     value: Uint8Array;
     case: "read";
+  } | {
+    /**
+     * Deletes items that no workload uses (packages/manifest, UNUSED_ITEMS).
+     *
+     * @generated from field: bytes purge = 7;
+     */
+    value: Uint8Array;
+    case: "purge";
   } | { case: undefined; value?: undefined };
 };
 
@@ -491,6 +499,13 @@ export declare type Proposal = Message<"witan.user.v1.Proposal"> & {
    * @generated from field: bytes read = 11;
    */
   read: Uint8Array;
+
+  /**
+   * As in ProposedAction; empty for other changes.
+   *
+   * @generated from field: bytes purge = 12;
+   */
+  purge: Uint8Array;
 };
 
 /**

@@ -73,6 +73,13 @@ export declare type ListSecretsResponse = Message<"witan.user.v1.ListSecretsResp
    * @generated from field: bool has_more = 5;
    */
   hasMore: boolean;
+
+  /**
+   * A name that is not listed starts after this version.
+   *
+   * @generated from field: uint64 forgotten_version = 6;
+   */
+  forgottenVersion: bigint;
 };
 
 /**
@@ -135,6 +142,74 @@ export declare type ListSecretsResponse_Secret = Message<"witan.user.v1.ListSecr
  * Use `create(ListSecretsResponse_SecretSchema)` to create a new message.
  */
 export declare const ListSecretsResponse_SecretSchema: GenMessage<ListSecretsResponse_Secret>;
+
+/**
+ * Selects a page.
+ *
+ * @generated from message witan.user.v1.ListUnusedRequest
+ */
+export declare type ListUnusedRequest = Message<"witan.user.v1.ListUnusedRequest"> & {
+  /**
+   * Number of items on earlier pages.
+   *
+   * @generated from field: uint32 skip = 1;
+   */
+  skip: number;
+};
+
+/**
+ * Describes the message witan.user.v1.ListUnusedRequest.
+ * Use `create(ListUnusedRequestSchema)` to create a new message.
+ */
+export declare const ListUnusedRequestSchema: GenMessage<ListUnusedRequest>;
+
+/**
+ * One page.
+ *
+ * @generated from message witan.user.v1.ListUnusedResponse
+ */
+export declare type ListUnusedResponse = Message<"witan.user.v1.ListUnusedResponse"> & {
+  /**
+   * Cluster ID, 32 bytes.
+   *
+   * @generated from field: bytes cluster_id = 1;
+   */
+  clusterId: Uint8Array;
+
+  /**
+   * Public key of the history, DER SubjectPublicKeyInfo.
+   *
+   * @generated from field: bytes history_public_key = 2;
+   */
+  historyPublicKey: Uint8Array;
+
+  /**
+   * The state that this page describes.
+   *
+   * @generated from field: witan.common.v1.SignedHighWaterMark high_water_mark = 3;
+   */
+  highWaterMark?: SignedHighWaterMark | undefined;
+
+  /**
+   * The items, in several lists (packages/manifest, UNUSED_ITEMS).
+   *
+   * @generated from field: repeated bytes lists = 4;
+   */
+  lists: Uint8Array[];
+
+  /**
+   * Number of items on all pages.
+   *
+   * @generated from field: uint32 total = 5;
+   */
+  total: number;
+};
+
+/**
+ * Describes the message witan.user.v1.ListUnusedResponse.
+ * Use `create(ListUnusedResponseSchema)` to create a new message.
+ */
+export declare const ListUnusedResponseSchema: GenMessage<ListUnusedResponse>;
 
 /**
  * A change of secrets with its confidential part.
@@ -252,7 +327,7 @@ export declare const ChangeSecretsResponseSchema: GenMessage<ChangeSecretsRespon
  */
 export declare const SecretService: GenService<{
   /**
-   * Lists the secrets one page at a time. Only a manifest update changes their order.
+   * Lists the secrets one page at a time. Their order changes with the manifest or forgotten_version.
    *
    * @generated from rpc witan.user.v1.SecretService.ListSecrets
    */
@@ -260,6 +335,16 @@ export declare const SecretService: GenService<{
     methodKind: "unary";
     input: typeof ListSecretsRequestSchema;
     output: typeof ListSecretsResponseSchema;
+  },
+  /**
+   * Lists the values, volumes and transit keys that no workload uses, one page at a time.
+   *
+   * @generated from rpc witan.user.v1.SecretService.ListUnused
+   */
+  listUnused: {
+    methodKind: "unary";
+    input: typeof ListUnusedRequestSchema;
+    output: typeof ListUnusedResponseSchema;
   },
   /**
    * Sets or deletes secrets.

@@ -11,7 +11,7 @@ import { file_witan_common_v1_common } from "../../common/v1/common_pb.js";
  * Describes the file witan/user/v1/secrets.proto.
  */
 export const file_witan_user_v1_secrets = /*@__PURE__*/
-  fileDesc("Cht3aXRhbi91c2VyL3YxL3NlY3JldHMucHJvdG8SDXdpdGFuLnVzZXIudjEiIgoSTGlzdFNlY3JldHNSZXF1ZXN0EgwKBHNraXAYASABKA0ixQIKE0xpc3RTZWNyZXRzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoDBIaChJoaXN0b3J5X3B1YmxpY19rZXkYAiABKAwSPQoPaGlnaF93YXRlcl9tYXJrGAMgASgLMiQud2l0YW4uY29tbW9uLnYxLlNpZ25lZEhpZ2hXYXRlck1hcmsSOgoHc2VjcmV0cxgEIAMoCzIpLndpdGFuLnVzZXIudjEuTGlzdFNlY3JldHNSZXNwb25zZS5TZWNyZXQSEAoIaGFzX21vcmUYBSABKAgacQoGU2VjcmV0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIPCgdkZWxldGVkGAMgASgIEg8KB3RpbWVfbXMYBCABKAQSEwoLYXBwbGljYXRpb24YBSABKAkSEQoJbGVmdF9vdmVyGAYgASgIIjwKDFNlY3JldFVwZGF0ZRIOCgZjaGFuZ2UYASABKAkSDAoEc2FsdBgCIAEoDBIOCgZ2YWx1ZXMYAyADKAwiowEKFENoYW5nZVNlY3JldHNSZXF1ZXN0EhMKC3JlcXVlc3Rfa2V5GAEgASgMEhsKE3ByZXZpb3VzX3RyYW5zaXRpb24YAiABKAwSKwoGdXBkYXRlGAMgASgLMhsud2l0YW4udXNlci52MS5TZWNyZXRVcGRhdGUSLAoJYXBwcm92YWxzGAQgAygLMhkud2l0YW4uY29tbW9uLnYxLkFwcHJvdmFsIoYBChVDaGFuZ2VTZWNyZXRzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoDBIaChJoaXN0b3J5X3B1YmxpY19rZXkYAiABKAwSPQoPaGlnaF93YXRlcl9tYXJrGAMgASgLMiQud2l0YW4uY29tbW9uLnYxLlNpZ25lZEhpZ2hXYXRlck1hcmsywQEKDVNlY3JldFNlcnZpY2USVAoLTGlzdFNlY3JldHMSIS53aXRhbi51c2VyLnYxLkxpc3RTZWNyZXRzUmVxdWVzdBoiLndpdGFuLnVzZXIudjEuTGlzdFNlY3JldHNSZXNwb25zZRJaCg1DaGFuZ2VTZWNyZXRzEiMud2l0YW4udXNlci52MS5DaGFuZ2VTZWNyZXRzUmVxdWVzdBokLndpdGFuLnVzZXIudjEuQ2hhbmdlU2VjcmV0c1Jlc3BvbnNlYgZwcm90bzM", [file_witan_common_v1_common]);
+  fileDesc("Cht3aXRhbi91c2VyL3YxL3NlY3JldHMucHJvdG8SDXdpdGFuLnVzZXIudjEiIgoSTGlzdFNlY3JldHNSZXF1ZXN0EgwKBHNraXAYASABKA0i4AIKE0xpc3RTZWNyZXRzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoDBIaChJoaXN0b3J5X3B1YmxpY19rZXkYAiABKAwSPQoPaGlnaF93YXRlcl9tYXJrGAMgASgLMiQud2l0YW4uY29tbW9uLnYxLlNpZ25lZEhpZ2hXYXRlck1hcmsSOgoHc2VjcmV0cxgEIAMoCzIpLndpdGFuLnVzZXIudjEuTGlzdFNlY3JldHNSZXNwb25zZS5TZWNyZXQSEAoIaGFzX21vcmUYBSABKAgSGQoRZm9yZ290dGVuX3ZlcnNpb24YBiABKAQacQoGU2VjcmV0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIPCgdkZWxldGVkGAMgASgIEg8KB3RpbWVfbXMYBCABKAQSEwoLYXBwbGljYXRpb24YBSABKAkSEQoJbGVmdF9vdmVyGAYgASgIIiEKEUxpc3RVbnVzZWRSZXF1ZXN0EgwKBHNraXAYASABKA0ioQEKEkxpc3RVbnVzZWRSZXNwb25zZRISCgpjbHVzdGVyX2lkGAEgASgMEhoKEmhpc3RvcnlfcHVibGljX2tleRgCIAEoDBI9Cg9oaWdoX3dhdGVyX21hcmsYAyABKAsyJC53aXRhbi5jb21tb24udjEuU2lnbmVkSGlnaFdhdGVyTWFyaxINCgVsaXN0cxgEIAMoDBINCgV0b3RhbBgFIAEoDSI8CgxTZWNyZXRVcGRhdGUSDgoGY2hhbmdlGAEgASgJEgwKBHNhbHQYAiABKAwSDgoGdmFsdWVzGAMgAygMIqMBChRDaGFuZ2VTZWNyZXRzUmVxdWVzdBITCgtyZXF1ZXN0X2tleRgBIAEoDBIbChNwcmV2aW91c190cmFuc2l0aW9uGAIgASgMEisKBnVwZGF0ZRgDIAEoCzIbLndpdGFuLnVzZXIudjEuU2VjcmV0VXBkYXRlEiwKCWFwcHJvdmFscxgEIAMoCzIZLndpdGFuLmNvbW1vbi52MS5BcHByb3ZhbCKGAQoVQ2hhbmdlU2VjcmV0c1Jlc3BvbnNlEhIKCmNsdXN0ZXJfaWQYASABKAwSGgoSaGlzdG9yeV9wdWJsaWNfa2V5GAIgASgMEj0KD2hpZ2hfd2F0ZXJfbWFyaxgDIAEoCzIkLndpdGFuLmNvbW1vbi52MS5TaWduZWRIaWdoV2F0ZXJNYXJrMpQCCg1TZWNyZXRTZXJ2aWNlElQKC0xpc3RTZWNyZXRzEiEud2l0YW4udXNlci52MS5MaXN0U2VjcmV0c1JlcXVlc3QaIi53aXRhbi51c2VyLnYxLkxpc3RTZWNyZXRzUmVzcG9uc2USUQoKTGlzdFVudXNlZBIgLndpdGFuLnVzZXIudjEuTGlzdFVudXNlZFJlcXVlc3QaIS53aXRhbi51c2VyLnYxLkxpc3RVbnVzZWRSZXNwb25zZRJaCg1DaGFuZ2VTZWNyZXRzEiMud2l0YW4udXNlci52MS5DaGFuZ2VTZWNyZXRzUmVxdWVzdBokLndpdGFuLnVzZXIudjEuQ2hhbmdlU2VjcmV0c1Jlc3BvbnNlYgZwcm90bzM", [file_witan_common_v1_common]);
 
 /**
  * Describes the message witan.user.v1.ListSecretsRequest.
@@ -35,25 +35,39 @@ export const ListSecretsResponse_SecretSchema = /*@__PURE__*/
   messageDesc(file_witan_user_v1_secrets, 1, 0);
 
 /**
+ * Describes the message witan.user.v1.ListUnusedRequest.
+ * Use `create(ListUnusedRequestSchema)` to create a new message.
+ */
+export const ListUnusedRequestSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_secrets, 2);
+
+/**
+ * Describes the message witan.user.v1.ListUnusedResponse.
+ * Use `create(ListUnusedResponseSchema)` to create a new message.
+ */
+export const ListUnusedResponseSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_secrets, 3);
+
+/**
  * Describes the message witan.user.v1.SecretUpdate.
  * Use `create(SecretUpdateSchema)` to create a new message.
  */
 export const SecretUpdateSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_secrets, 2);
+  messageDesc(file_witan_user_v1_secrets, 4);
 
 /**
  * Describes the message witan.user.v1.ChangeSecretsRequest.
  * Use `create(ChangeSecretsRequestSchema)` to create a new message.
  */
 export const ChangeSecretsRequestSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_secrets, 3);
+  messageDesc(file_witan_user_v1_secrets, 5);
 
 /**
  * Describes the message witan.user.v1.ChangeSecretsResponse.
  * Use `create(ChangeSecretsResponseSchema)` to create a new message.
  */
 export const ChangeSecretsResponseSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_secrets, 4);
+  messageDesc(file_witan_user_v1_secrets, 6);
 
 /**
  * For owners, over a channel on which the Coordinator is attested.

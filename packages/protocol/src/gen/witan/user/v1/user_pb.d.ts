@@ -617,6 +617,13 @@ export declare type GetStatusResponse = Message<"witan.user.v1.GetStatusResponse
    * @generated from field: repeated witan.user.v1.RefusedAttestation refused_attestations = 24;
    */
   refusedAttestations: RefusedAttestation[];
+
+  /**
+   * The limits of the state and of this replica.
+   *
+   * @generated from field: repeated witan.user.v1.GetStatusResponse.Limit limits = 30;
+   */
+  limits: GetStatusResponse_Limit[];
 };
 
 /**
@@ -672,6 +679,40 @@ export declare type GetStatusResponse_MemberStatus = Message<"witan.user.v1.GetS
  * Use `create(GetStatusResponse_MemberStatusSchema)` to create a new message.
  */
 export declare const GetStatusResponse_MemberStatusSchema: GenMessage<GetStatusResponse_MemberStatus>;
+
+/**
+ * How much of one limit is used (docs/operate/limits.md).
+ *
+ * @generated from message witan.user.v1.GetStatusResponse.Limit
+ */
+export declare type GetStatusResponse_Limit = Message<"witan.user.v1.GetStatusResponse.Limit"> & {
+  /**
+   * The resource.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Its current size.
+   *
+   * @generated from field: uint64 used = 2;
+   */
+  used: bigint;
+
+  /**
+   * Its maximum.
+   *
+   * @generated from field: uint64 limit = 3;
+   */
+  limit: bigint;
+};
+
+/**
+ * Describes the message witan.user.v1.GetStatusResponse.Limit.
+ * Use `create(GetStatusResponse_LimitSchema)` to create a new message.
+ */
+export declare const GetStatusResponse_LimitSchema: GenMessage<GetStatusResponse_Limit>;
 
 /**
  * Where in its life the replica is.
@@ -1529,6 +1570,13 @@ export declare type GetLeavesRequest = Message<"witan.user.v1.GetLeavesRequest">
    * @generated from field: uint64 size = 2;
    */
   size: bigint;
+
+  /**
+   * Return the owners' changes among the pruned leaves instead. `size` is ignored.
+   *
+   * @generated from field: bool archived = 3;
+   */
+  archived: boolean;
 };
 
 /**
@@ -1584,6 +1632,20 @@ export declare type GetLeavesResponse = Message<"witan.user.v1.GetLeavesResponse
    * @generated from field: bytes history_public_key = 6;
    */
   historyPublicKey: Uint8Array;
+
+  /**
+   * With `archived`: a sparse tree of the log in the mark (packages/manifest, openSparse).
+   *
+   * @generated from field: bytes archive = 7;
+   */
+  archive: Uint8Array;
+
+  /**
+   * With `archived`: the `from` of the next page; 0 on the last.
+   *
+   * @generated from field: uint64 archive_next = 8;
+   */
+  archiveNext: bigint;
 };
 
 /**

@@ -1,0 +1,102 @@
+/** Deletes unused values, volumes and transit keys. Only `--delete-data` leads here (I16). */
+import { ClientError, type ApproveResult, type Client } from '@witan/client';
+import { itemText, PURGE_ITEMS_MAX, type UnusedItem } from '@witan/manifest';
+import type { CommandContext } from '../context.ts';
+import { CliError } from '../errors.ts';
+import { trusted } from '../trust/trust.ts';
+import { purgeChange, type Change } from './change.ts';
+import { collect, sendEach, type CollectOptions } from './one-by-one.ts';
+import type { Updated, UpdateOptions } from './submit.ts';
+
+/** Updates of other applications that may come between signing and sending. */
+const CONFLICTS_MAX = 128;
+
+/** A change after which the owners have to act again. */
+interface Unfinished {
+  readonly names: readonly string[];
+  readonly change: Change;
+  readonly result: ApproveResult;
+}
+
+/** @returns undefined once all items are deleted */
+export async function purgeItems(
+  context: CommandContext,
+  options: CollectOptions,
+  client: Client,
+  items: readonly UnusedItem[],
+): Promise<Unfinished | 'prepared' | undefined> {
+  for (let at = 0, conflicts = 0; at < items.length;) {
+    const deployment = await client.getDeployment();
+    if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
+    const change = purgeChange(deployment, items.slice(at, at + PURGE_ITEMS_MAX));
+    context.printer.note(change.note);
+    const collected = await collect(context, options, deployment.manifest, change);
+    if (collected.kind === 'prepared') return 'prepared';
+    try {
+      const result = await sendEach(client, change, collected.approvals);
+      if (!result.inEffect || options.attach !== undefined)
+        return { names: collected.names, change, result };
+      at += PURGE_ITEMS_MAX;
+    } catch (error) {
+      conflicts += 1;
+      const isConflict = error instanceof ClientError && error.code === 'CLIENT_CONFLICT';
+      if (!isConflict || conflicts === CONFLICTS_MAX) throw error;
+    }
+  }
+  return undefined;
+}
+
+/**
+ * Removes an application, and then deletes its held values and the volumes and transit keys of its
+ * workloads. Values from `witan secret set`, and those that another workload receives, stay.
+ *
+ * @throws CliError CLI_APPROVALS_PENDING; ClientError
+ */
+export async function removeWithData(
+  context: CommandContext,
+  application: string,
+  options: UpdateOptions,
+  remove: () => Promise<Updated>,
+): Promise<Updated> {
+  const { client } = await trusted(context, options);
+  try {
+    const { names, prefixes } = await dataOf(client, application);
+    const patterns = [...names, ...prefixes.map((one) => `'${one}*'`)].join(' ');
+    // Afterwards the cluster no longer knows whose they were, so an interrupted run needs this.
+    const command = `witan purge ${patterns} --delete-data`;
+    if (patterns !== '') context.printer.note(`The removal is followed by: ${command}\n`);
+    const updated = await remove();
+    if (updated.status === 'pending' && patterns !== '')
+      context.printer.note('No data was deleted. Run that command once the removal is approved.\n');
+    if (updated.status !== 'set') return updated;
+    const items = (await client.listUnused()).filter((item) => {
+      const text = itemText(item);
+      return names.has(text) || prefixes.some((one) => text.startsWith(one));
+    });
+    if ((await purgeItems(context, options, client, items)) === undefined) return updated;
+    const message = 'the application is removed, and other owners must approve deleting its data';
+    throw new CliError('CLI_APPROVALS_PENDING', message, {
+      fields: { command: `${command} --propose` },
+    });
+  } finally {
+    client.close();
+  }
+}
+
+async function dataOf(
+  client: Client,
+  application: string,
+): Promise<{ readonly names: ReadonlySet<string>; readonly prefixes: readonly string[] }> {
+  const deployment = await client.getDeployment();
+  if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
+  const { secrets } = await client.listSecrets();
+  const held = secrets.filter((one) => one.application === application);
+  const names = new Set(held.map(({ name }) => `secret/${name}`));
+  const prefixes: string[] = [];
+  for (const workload of deployment.manifest.workloads.values()) {
+    if (workload.application !== application) continue;
+    for (const key of workload.transitKeys) names.add(`transit-key/${workload.name}/${key}`);
+    for (const one of workload.encryptedVolumes) prefixes.push(`volume/${workload.name}/${one}/`);
+  }
+  return { names, prefixes };
+}

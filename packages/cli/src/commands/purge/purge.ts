@@ -1,0 +1,46 @@
+/** `witan purge`. */
+import { itemText } from '@witan/manifest';
+import { reportGiven, type CollectOptions } from '../../approvals/one-by-one.ts';
+import { purgeItems } from '../../approvals/purge.ts';
+import type { CommandContext } from '../../context.ts';
+import type { TrustOptions } from '../../trust/trust.ts';
+import { withClient } from '../cluster/cluster.ts';
+
+/** @throws CliError for owner keys; ClientError */
+export async function purge(
+  context: CommandContext,
+  patterns: readonly string[],
+  options: TrustOptions & CollectOptions & { readonly deleteData?: boolean },
+): Promise<void> {
+  await withClient(context, options, async (client) => {
+    const { clusterId } = await client.getDeployment();
+    const unused = await client.listUnused();
+    const found = unused.filter((item) => patterns.some((one) => matches(one, itemText(item))));
+    const deleted = options.deleteData === true;
+    const open = deleted ? await purgeItems(context, options, client, found) : undefined;
+    if (open === 'prepared') return;
+    if (open !== undefined) return reportGiven(context, open.names, open.change, open.result);
+    const items = found.map(itemText);
+    const text = deleted
+      ? `Deleted items: ${items.length}.\n`
+      : `${items.join('\n')}\nNothing was changed. To delete these items, add --delete-data.\n`;
+    context.printer.result<'Purge'>(
+      { ok: true, clusterId, items, deleted },
+      items.length === 0 ? 'No unused item matches.\n' : text,
+    );
+  });
+}
+
+/** Whether a whole name matches a pattern in which `*` stands for any characters. */
+export function matches(pattern: string, name: string): boolean {
+  const [first = '', ...parts] = pattern.split('*');
+  const last = parts.pop();
+  if (last === undefined) return name === first;
+  let at = first.length;
+  for (const part of parts) {
+    const found = name.indexOf(part, at);
+    if (found < 0) return false;
+    at = found + part.length;
+  }
+  return name.startsWith(first) && name.slice(at).endsWith(last);
+}
