@@ -6,3 +6,4 @@ export { LongHistory } from './long-history.ts';
 export { Loss } from './loss.ts';
 export type { Faults, TestReplica } from './replica.ts';
 export { Fixture, WORKLOAD, makeOwner, type Owner } from './fixture.ts';
+export { TrustCache } from '../src/workload/known-trust.ts';

@@ -47,6 +47,13 @@ async function replace(world: RotatingWorld, slot: string, version: number): Pro
   return node;
 }
 
+/** A cluster of the current build that uses no state version, unlike a new one. */
+async function foundUpgraded(world: RotatingWorld): Promise<void> {
+  await world.foundOf({ 'witan-2': OLD.version });
+  await replace(world, 'witan-2', STATE_VERSION);
+  await world.whole();
+}
+
 describe('what a member of an older build could not apply', () => {
   it('is refused by slot, found and needed version, and leaves nothing in the log', async () => {
     const world = new RotatingWorld(1);
@@ -83,7 +90,7 @@ describe('what a member of an older build could not apply', () => {
 
   it('is not brought into use by somebody without the owners’ word', async () => {
     const world = new RotatingWorld(3);
-    await world.foundOf({});
+    await foundUpgraded(world);
     const step = world.stepOf('sealing') as Operation & { kind: 'rotate' };
     const forged = { ...step, step: { target: 'secret', name: 'other' } } as const;
     expect(await world.ask(world.leading(), forged)).toMatchObject({ result: { kind: 'refused' } });
@@ -115,7 +122,7 @@ describe('a manifest with a wildcard', () => {
 describe('a newcomer of an older build', () => {
   it('is let in while nothing newer is in use: one can go back', async () => {
     const world = new RotatingWorld(4);
-    await world.foundOf({});
+    await foundUpgraded(world);
     const node = await replace(world, 'witan-1', OLD.version);
     expect(node.replica.phase()).toBe('serving');
     expect(await take(world, 'sealing')).toMatchObject(refusal('witan-1', String(OLD.version)));
@@ -158,7 +165,7 @@ describe('a newcomer of an older build', () => {
     'and what it could not apply come one before the other, whatever the host delays (%d)',
     async (seed) => {
       const world = new RotatingWorld(seed);
-      await world.foundOf({});
+      await foundUpgraded(world);
       const follower = world.live().find((node) => node !== world.leading()) as Node;
       world.kill(follower);
       const step = world.stepOf('sealing');

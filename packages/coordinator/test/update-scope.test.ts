@@ -5,14 +5,11 @@ import { manifestFor, meshExcerpt, meshViewOf, readMesh, type Workload } from '@
 import { applicationsOf, attachmentsOf, revisionOf } from '@witan/state-machine/testing';
 import fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { oldestGeneration } from '@witan/state-machine';
 import { ClusterRevocations } from '../src/services/trust/revocations.ts';
 import { TrustWatch, watcherOf } from '../src/services/trust/trust-watch.ts';
 import { cachedExcerpt, trustOf } from '../src/services/trust/trust.ts';
-import {
-  affectedWorkloads,
-  credentialsTag,
-  oldestGeneration,
-} from '../src/services/trust/update-scope.ts';
+import { affectedWorkloads, credentialsTag } from '../src/services/trust/update-scope.ts';
 import { LeaderState } from './support/state.ts';
 
 const NEW_NAME = { w1: { dnsNames: ['new'] } };
@@ -20,7 +17,7 @@ const NEW_NAME = { w1: { dnsNames: ['new'] } };
 const REVISIONS = ['one', 'two'].map((value) => revisionOf('w3', { secrets: { w3: [1, value] } }));
 
 /** A chain of applications, each of which calls the next, and one workload outside the mesh. */
-async function chain(count: number, hasAllLists = true) {
+async function chain(count: number, hasAllLists = true, isStable = false) {
   const names = Array.from({ length: count }, (_, at) => `w${at}`);
   const each = (make: (name: string, at: number) => object) =>
     Object.fromEntries(names.map((name, at) => [name, make(name, at)]));
@@ -29,6 +26,7 @@ async function chain(count: number, hasAllLists = true) {
     workloads: each((_, at) => ({ namespace: 'n', address: at + 1, callsPods: calls(at) })),
   };
   const leader = new LeaderState();
+  if (isStable) leader.supported = 5;
   const { machine } = leader;
   const set = (changes: object = {}, top: object = {}) => {
     const entries = each((application) => ({
@@ -40,7 +38,7 @@ async function chain(count: number, hasAllLists = true) {
       'manifest-set',
       leader.set(
         { ...entries, plain: {}, ...changes },
-        { mesh, renewOnUpdate: 'changed', ...top },
+        { mesh, renewOnUpdate: isStable ? undefined : 'changed', ...top },
         attachmentsOf(REVISIONS),
       ),
     );
@@ -55,15 +53,15 @@ async function chain(count: number, hasAllLists = true) {
   for (const name of names) void wait(name).then(() => woken.push(name));
   const tags = names.map((name) => credentialsTag(machine, name));
   const outcome = async () => {
-    // Every change wakes a pod outside the mesh.
-    await Promise.all([wait('plain'), Promise.resolve(watch.changed(machine, true))]);
+    // Every change wakes a caller that names no workload.
+    await Promise.all([wait(''), Promise.resolve(watch.changed(machine, true))]);
     await setImmediate();
     return {
       woken,
       renewed: names.filter((name, at) => credentialsTag(machine, name) !== tags[at]),
     };
   };
-  return { leader, machine, names, set, outcome };
+  return { leader, machine, names, set, outcome, wait };
 }
 
 it.for([10, 100])('renews one of %d applications, and wakes only its peers', async (count) => {
@@ -72,6 +70,19 @@ it.for([10, 100])('renews one of %d applications, and wakes only its peers', asy
   await set(NEW_NAME);
   expect(await outcome()).toEqual({ woken: ['w0', 'w1', 'w2'], renewed: ['w1'] });
   expect(machine.meshCaCertificate).not.toEqual(meshCa);
+});
+
+it('does the same under a stable CA, and wakes pods outside the mesh to revoke', async () => {
+  const { leader, set, outcome, wait } = await chain(10, true, true);
+  const plain = vi.fn<() => void>();
+  void wait('plain').then(plain);
+  await set(NEW_NAME);
+  expect(await outcome()).toEqual({ woken: ['w0', 'w1', 'w2'], renewed: ['w1'] });
+  expect(plain).not.toHaveBeenCalled();
+  await leader.must('issued', leader.issue('w1'));
+  await set();
+  expect((await outcome()).woken).toEqual(['w0', 'w1', 'w2']);
+  expect(plain).toHaveBeenCalledOnce();
 });
 
 it('renews only the workloads that receive an imported secret', async () => {
@@ -155,7 +166,13 @@ it('tells pods to renew long before their manifest is pruned', async () => {
   expect([machine.generation, oldestGeneration(machine)]).toEqual([23, 2]);
   expect((await set().then(outcome)).woken).toEqual(names);
   const largest = new Uint8Array(16 * 2 ** 20);
-  expect(oldestGeneration({ generation: generation(100), manifestBytes: () => largest })).toBe(98);
+  expect(
+    oldestGeneration({
+      certificates: machine.certificates,
+      generation: generation(100),
+      manifestBytes: () => largest,
+    }),
+  ).toBe(98);
 });
 
 it('needs state version 4, is hidden from released pods, and has two values', async () => {
@@ -173,11 +190,12 @@ it('needs state version 4, is hidden from released pods, and has two values', as
 
 it('builds the rules of a workload once for each manifest and format', async () => {
   for (const count of [2, 3]) {
-    const mesh = (await chain(count)).machine.manifest?.mesh;
+    const { machine } = await chain(count);
+    const mesh = machine.manifest?.mesh;
     for (const name of ['w0', 'w1'])
-      expect(cachedExcerpt(mesh, name, 1)).toEqual(meshExcerpt(mesh, name));
-    expect(cachedExcerpt(mesh, 'w1', 1)).toBe(cachedExcerpt(mesh, 'w1', 1));
-    expect(cachedExcerpt(mesh, 'w1', 0)).not.toBe(cachedExcerpt(mesh, 'w1', 1));
+      expect(cachedExcerpt(machine, name, 1).mesh).toEqual(meshExcerpt(mesh, name));
+    expect(cachedExcerpt(machine, 'w1', 1)).toBe(cachedExcerpt(machine, 'w1', 1));
+    expect(cachedExcerpt(machine, 'w1', 0)).not.toBe(cachedExcerpt(machine, 'w1', 1));
   }
 });
 

@@ -30,7 +30,8 @@ export * from './document/remember.ts';
 export * from './document/revision.ts';
 export { heldName, isHeldName, isImportedName, versionsOf } from './document/secrets.ts';
 export * from './document/types.ts';
-export { withdrawnWorkloads } from './document/withdrawn.ts';
+export { changesAuthority, losesNames, withdrawnWorkloads } from './document/withdrawn.ts';
+export { generationOfSerial, workloadSerial } from './serial.ts';
 
 export { addressRangeOf, coveredServices } from './document/mesh-names.ts';
 export { egressCovers, egressSynonyms } from './mesh/egress-names.ts';

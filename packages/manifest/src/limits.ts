@@ -84,6 +84,8 @@ export const CERTIFICATE_LIFETIME_SECONDS_MIN: number = 60;
 export const CERTIFICATE_LIFETIME_SECONDS_MAX: number = 30 * 24 * 60 * 60;
 /** Default lifetime of a workload's certificate. */
 export const CERTIFICATE_LIFETIME_SECONDS_DEFAULT: number = 24 * 60 * 60;
+/** The default under a stable mesh CA. */
+export const STABLE_CA_LIFETIME_SECONDS_DEFAULT: number = 7 * 24 * 60 * 60;
 /** Transitions in one history. */
 export const TRANSITIONS_MAX: number = 65_536;
 /** One approval as a detached JWS; an RSA key of 8192 bits makes about 1,550. */

@@ -66,3 +66,14 @@ export { unusedItems } from './state/commands/purge.ts';
 export { forgottenVersion, nextSecretVersion } from './state/tables/deleted-secrets.ts';
 
 export { SLOTS_MAX, type ProposedAction } from '@witan/manifest';
+export { activeMeshCa, hasStableCa, lifetimeSecondsOf } from './state/certificates/mesh-cas.ts';
+export { certificatesOf, oldestGeneration } from './state/certificates/migration.ts';
+export { reachedQuota } from './state/certificates/quotas.ts';
+export { isCrowded, mergedInto } from './state/certificates/records.ts';
+export { isSimulated } from './state/certificates/simulated.ts';
+export {
+  CERTIFICATES_SINCE,
+  type CertificatesView,
+  type MeshCa,
+  type MeshCaKey,
+} from './state/certificates/table.ts';

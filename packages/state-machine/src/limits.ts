@@ -19,6 +19,8 @@ export const OWNER_CHANGES_MAX: number = 256;
 export const OWNER_CHANGES_BYTES_MAX: number = 32 * 1024 * 1024;
 /** Number of records of issued certificates. */
 export const ISSUED_MAX: number = 262_144;
+/** Number of entries that the CRL of a stable mesh CA is planned for. */
+export const CRL_ENTRIES_PLANNED: number = 65_536;
 /** Retention of a record after its certificate expires, by the timestamps of later commands. */
 export const ISSUED_GRACE_MS: number = 24 * 60 * 60 * 1000;
 /** Number of consecutive commands whose timestamps must agree before a record is pruned. */

@@ -72,6 +72,8 @@ import type { SlotChange } from './state/commands/change-slots.ts';
 import { Versions, type VersionsView } from './state/commands/versions.ts';
 import { floorOf, type ApplyResult, type MembershipResult, type StateView } from './state/view.ts';
 import type { RequestKey } from './encoding/request-key.ts';
+import { CERTIFICATES } from './state/certificates/table.ts';
+import { CRL_ENTRIES_PLANNED, ISSUED_MAX, ISSUED_WITNESSES } from './limits.ts';
 
 /** The state and the methods that change it. Other code gets a read-only `StateView`. */
 export class StateMachine implements StateView {
@@ -79,6 +81,8 @@ export class StateMachine implements StateView {
   readonly epoch: Epoch;
   readonly revisions: StateView['revisions'];
   readonly secrets: CurrentSecrets;
+  readonly certificates: StateView['certificates'];
+  readonly certificateLimits: StateView['certificateLimits'];
   readonly #unrenewed: UnrenewedCertificates = new UnrenewedCertificates(this);
   readonly #parts: Parts & MutableState;
   readonly #options: StateMachineOptions;
@@ -94,6 +98,13 @@ export class StateMachine implements StateView {
     const volumes = parts.sections.table(VOLUMES);
     const secrets = parts.sections.table(SECRETS);
     parts.log.archive = parts.sections.table(AUDIT_ARCHIVE);
+    this.certificates = parts.sections.table(CERTIFICATES);
+    this.certificateLimits = {
+      records: ISSUED_MAX,
+      revoked: CRL_ENTRIES_PLANNED,
+      witnesses: ISSUED_WITNESSES,
+      ...options.certificateLimits,
+    };
     this.revisions = parts.sections.table(REVISIONS);
     this.secrets = new CurrentSecrets(secrets, this.revisions);
     this.#parts = { ...parts, volumes, secrets, unrenewed: this.#unrenewed, stateVersion };
@@ -112,7 +123,7 @@ export class StateMachine implements StateView {
       appliedIndex: genesis.appliedIndex ?? 0,
       membership,
       ledger: new Ledger(),
-      issued: new IssuedTable(),
+      issued: new IssuedTable(options.certificateLimits?.records),
       requests: new RequestTable(),
       lifecycle: new Lifecycle(),
       log: new AuditLog(options.crypto),
@@ -145,6 +156,7 @@ export class StateMachine implements StateView {
     const membership = membershipOf(this.#parts.membership, members);
     copy.ledger.recovered(signed, crypto);
     copy.lifecycle.recovered();
+    if (acceptedMissing.length > 0) copy.sections.table(CERTIFICATES).markLoss();
     if (acceptedMissing.length > 0)
       copy.sections.table(VOLUMES).markUnknown(this.manifest?.workloads.values() ?? []);
     const appliedIndex = from.index + 1;
@@ -219,7 +231,8 @@ export class StateMachine implements StateView {
 
   revocationOf(record: IssuedIdentity): Revocation | undefined {
     const { serial, workload, index } = record;
-    const timeMs = this.volumes.certificateOf(serial)?.revokedAtMs;
+    const timeMs =
+      this.volumes.certificateOf(serial)?.revokedAtMs ?? this.certificates.lostNames.get(serial);
     if (timeMs !== undefined) return { workload, beforeIndex: index + 1, timeMs };
     return this.#parts.lifecycle.revocations.of(record);
   }
@@ -266,10 +279,6 @@ export class StateMachine implements StateView {
 
   get issuedCount(): number {
     return this.#parts.issued.size;
-  }
-
-  isIssuedFullFor(workload: string, recordsMax: number, notBeforeMs: number): boolean {
-    return this.#parts.issued.isFullFor(workload, recordsMax, notBeforeMs);
   }
 
   manifestBytes(number: Generation): Uint8Array | undefined {

@@ -1,6 +1,7 @@
 /** The state version in use: decided from the log alone, so that all replicas do the same. */
 import { describe, expect, it } from 'vitest';
 import { rotationOfText, type RotationStep } from '@witan/manifest';
+import { CanonicalWriter, finishSlices } from '@witan/core';
 import {
   decodeCommand,
   encodeCommand,
@@ -24,6 +25,7 @@ import {
   rotate,
   type State,
 } from '../testing/support.ts';
+import { CERTIFICATES } from '../src/state/certificates/table.ts';
 
 function use(state: State, version = STATE_VERSION, change: object = {}): CommandResult {
   const members = state.members.map(({ incarnation }) => ({ incarnation, version }));
@@ -90,7 +92,9 @@ describe('a state version', () => {
     expect(() => decodeCommand(far)).toThrow(
       expect.objectContaining({ code: 'COMMAND_MALFORMED' }),
     );
-    const tail = bytes.length - state.members.length * 40 - 4 - 8;
+    const sections = new CanonicalWriter().u8(0);
+    finishSlices(state.sections.table(CERTIFICATES).write(sections));
+    const tail = bytes.length - sections.byteLength - state.members.length * 40 - 4 - 8;
     const none = bytes.with(tail + 7, 0);
     expect(() => StateMachine.decodeSnapshot(none, { ...options, crypto: nodeCrypto })).toThrow(
       expect.objectContaining({ code: 'SNAPSHOT_MALFORMED' }),

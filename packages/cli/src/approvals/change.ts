@@ -118,7 +118,8 @@ export function slotChange(
 export function rotationChange(position: NumberedPosition, step: RotationStep): Change {
   const words = rotationText(step);
   const { number } = position;
-  const lines = `  step        ${number + 1}: ${words}\n`;
+  const effects = step.target === 'mesh-ca-policy' ? POLICY_EFFECTS[step.policy] : [];
+  const lines = [`  step        ${number + 1}: ${words}`, ...effects, ''].join('\n');
   return changeOf(position, rotationBytes({ ...position, step }), {
     action: { kind: 'rotation', number, step },
     summary: `Approval of a rotation step.\n${numberedText(position)}${lines}`,
@@ -127,6 +128,16 @@ export function rotationChange(position: NumberedPosition, step: RotationStep): 
     done: `Step ${number + 1} was taken: ${words}`,
   });
 }
+
+const POLICY_EFFECTS = {
+  stable: [
+    'The next mesh CA stays across updates, so mesh-ca.pem no longer stands for one manifest.',
+    'Outside the mesh, only crl.pem excludes retired pods. Certificates last 7 days by default.',
+  ],
+  'per-update': [
+    'Each update replaces the mesh CA and renews all pods. Certificates last a day by default.',
+  ],
+};
 
 /** The consequences of each action, for those who sign it, and the message afterwards. */
 const VOLUME_TEXTS: Readonly<Record<VolumeChange['action'], { effect: string; done: string }>> = {

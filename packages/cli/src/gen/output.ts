@@ -199,6 +199,8 @@ export interface Output {
 
   readonly RotateMeshCa: { readonly "ok": boolean; readonly "prepared"?: string | undefined; readonly "summary"?: string | undefined; readonly "owner"?: string | undefined; readonly "proposal"?: string | undefined; readonly "clusterId"?: string | undefined; readonly "manifestDigest"?: string | undefined; readonly "slots"?: readonly (string)[] | undefined; readonly "number"?: number | undefined; readonly "step"?: string | undefined; readonly "inEffect"?: boolean | undefined; readonly "count"?: number | undefined; readonly "needed"?: number | undefined; readonly "version"?: number | undefined; readonly "transitionHash"?: string | undefined; readonly "approvedBy"?: readonly (string)[] | undefined; readonly "timeMs"?: number | undefined; readonly "index"?: number | undefined; readonly "root"?: Output['CertificateAuthority'] | undefined; readonly "meshCa"?: Output['CertificateAuthority'] | undefined; readonly "seed"?: Output['Seed'] | undefined; readonly "sealingPending"?: boolean | undefined };
 
+  readonly RotateMeshCaPolicy: Output['RotateMeshCa'];
+
   readonly RotateRoot: Output['RotateMeshCa'];
 
   readonly RotateSealing: Output['RotateMeshCa'];

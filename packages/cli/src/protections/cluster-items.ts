@@ -7,7 +7,17 @@ import { COORDINATORS, type Guests } from './subjects.ts';
 export interface ClusterFacts {
   readonly clusterId?: string;
   readonly unconfirmed?: true;
+  readonly meshCaPolicy?: string;
+  readonly meshCaIsStable?: true;
 }
+
+const STABLE_CA: Protection = {
+  id: 'renewal',
+  level: 'ok',
+  subjects: [COORDINATORS],
+  text: 'the mesh CA stays across updates: outside the mesh, only crl.pem excludes retired pods',
+  isNew: false,
+};
 
 const UNCONFIRMED =
   'the cluster recovered without owners or a floor keeper, so its manifest may be outdated, and ' +
@@ -16,7 +26,7 @@ const UNCONFIRMED =
 /** Adds the items to the list of a manifest. */
 export function inCluster(
   review: Review,
-  { clusterId, unconfirmed }: ClusterFacts,
+  { clusterId, unconfirmed, meshCaPolicy, meshCaIsStable }: ClusterFacts,
   manifest: Guests,
   documents: Documents,
 ): Review {
@@ -36,5 +46,10 @@ export function inCluster(
       'pods are pinned to another cluster, and trust that one instead of this one',
     ),
   ];
-  return { ...review, items: inOrder([...items, ...review.items]) };
+  const optsOut = review.proposal === 'first' && manifest.renewOnUpdate === 'all';
+  const isStable = meshCaIsStable ?? (meshCaPolicy === 'stable' && !optsOut);
+  const own = isStable
+    ? [...review.items.filter(({ id }) => id !== STABLE_CA.id), STABLE_CA]
+    : review.items;
+  return { ...review, items: inOrder([...items, ...own]) };
 }

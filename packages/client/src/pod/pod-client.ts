@@ -15,6 +15,7 @@ import { fetchRevocations, type RevocationsAnswer } from './revocations.ts';
 import { fetchToken, type TokenPair, type TokenRequest } from '../workload/tokens.ts';
 import { fetchTrust, type Trust, type TrustRequest } from '../workload/trust.ts';
 import { volumeCalls, type RunVolumeCall, type VolumeCalls } from '../workload/volumes.ts';
+import { TrustCache, type TrustExchange } from '../workload/known-trust.ts';
 
 /** See `createPodClient`. All methods throw ClientError. */
 export interface PodClient extends VolumeCalls {
@@ -47,10 +48,14 @@ export function createPodClient(options: ClientOptions): PodClient {
   return new PodCalls(new CallRunner(options));
 }
 
+/** Clients that share a connection share a cache, which therefore outlasts a failed request. */
+const trustCaches = new WeakMap<object, TrustCache>();
+
 /** Implements `PodClient`. The owners' client extends it. */
 export class PodCalls implements PodClient {
   readonly #calls: CallRunner;
   readonly #anchors: Anchors;
+  readonly #trust: TrustCache;
   readonly #settings: AppraisalSettings;
 
   readonly #runVolumeCall: RunVolumeCall = async (call) => {
@@ -69,6 +74,9 @@ export class PodCalls implements PodClient {
 
   constructor(calls: CallRunner) {
     this.#calls = calls;
+    const owner = calls.options.shared ?? this;
+    this.#trust = trustCaches.get(owner) ?? new TrustCache();
+    trustCaches.set(owner, this.#trust);
     this.#anchors = calls.anchors;
     this.#settings = calls.settings;
   }
@@ -86,7 +94,7 @@ export class PodCalls implements PodClient {
     const credentials = await this.#calls.runAsWorkload<Credentials>(
       (attempt) =>
         whileResponsive(attempt, () =>
-          fetchCredentials(attempt, request, requestKey, this.#settings),
+          fetchCredentials(attempt, request, requestKey, this.#settings, this.#exchange()),
         ),
       WITH_MANIFEST,
     );
@@ -123,11 +131,15 @@ export class PodCalls implements PodClient {
     const endsAtMs = performance.now() + (request.waitMs ?? 0);
     const ask = (attempt: Attempt): ReturnType<typeof fetchTrust> => {
       const rest = { ...request, waitMs: endsAtMs - performance.now() };
-      return fetchTrust(attempt, rest);
+      return fetchTrust(attempt, rest, this.#exchange());
     };
     const { trust, mark } = await this.#calls.runAsWorkload(ask, PIN);
     if (trust.keeps) this.#calls.options.approvedBuilds?.confirm(mark, trust.keeps.tag);
     return trust;
+  }
+
+  #exchange(): TrustExchange {
+    return this.#trust.begin(this.known.rootCertificate);
   }
 
   getRevocations(): Promise<RevocationsAnswer> {

@@ -8,6 +8,7 @@ import {
   parseKnownPart,
   parseManifest,
   type HighWaterMark,
+  type MeshCaPolicy,
   type RecoveryHeader,
   type SeenRecovery,
   type ValidatedManifest,
@@ -39,6 +40,8 @@ interface DeploymentBase {
   readonly epoch: Epoch;
   /** No hardware protects this cluster (I11). */
   readonly simulated: boolean;
+  /** The kind of the next mesh CA. Absent from Coordinators before 0.4.0. */
+  readonly meshCaPolicy?: MeshCaPolicy;
 }
 
 /** A cluster that waits for its first manifest. */
@@ -57,6 +60,8 @@ export interface SettledDeployment extends DeploymentBase {
   readonly rootLinks: readonly RootLink[];
   /** DER. */
   readonly meshCaCertificate: Uint8Array;
+  /** Present if the active mesh CA may sign under several manifests. */
+  readonly meshCaIsStable?: true;
   /** DER SubjectPublicKeyInfo. */
   readonly historyPublicKey: Uint8Array;
   readonly mark: HighWaterMark;
@@ -89,11 +94,14 @@ export async function fetchDeployment(
   const answer = await connection.unary(UserService.method.getDeployment, {}, { timeoutMs });
   const { claims } = connection.peer;
   if (claims === undefined) throw new ClientError('CLIENT_COORDINATOR_REFUSED', { endpoint });
-  const base = {
+  const base: DeploymentBase = {
     replica: { endpoint, incarnation: connection.peer.spkiSha256, claims: claims.claims },
     clusterId: clusterIdFromWire(answer.clusterId),
     epoch: epochFromWire(answer.epoch),
     simulated: answer.simulated || claims.claims.simulated,
+    ...(answer.meshCaPolicy !== '' && {
+      meshCaPolicy: answer.meshCaPolicy === 'per-update' ? 'per-update' : 'stable',
+    }),
   };
   if (answer.generation === 0n) {
     // Nothing is on disk before the first manifest, so whoever made this one knows the seed (I12).
@@ -127,6 +135,7 @@ export async function fetchDeployment(
     mark,
     transitionHash: mark.transitionHash,
     ...(recovery === undefined ? {} : { recovery }),
+    ...(answer.meshCaIsStable && { meshCaIsStable: true }),
     ...(answer.unconfirmed && { unconfirmed: true }),
     ...(header === undefined ? {} : { recoveryHeader: header }),
   };

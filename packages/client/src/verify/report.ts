@@ -100,6 +100,8 @@ export interface VerifyReport {
   readonly simulated: boolean;
   /** Present after a recovery whose manifest may be outdated, until owners confirm it (I12). */
   readonly unconfirmed?: true;
+  /** Present if the active or the next mesh CA may sign under several manifests. */
+  readonly meshCaIsStable?: true;
   readonly clusterId?: ClusterId;
   readonly epoch?: number;
   readonly generation?: number;

@@ -179,6 +179,9 @@ function reportOf(facts: VerifyFacts): VerifyReport {
     recoveries: longest === undefined ? [] : recoveriesOf(longest.history.recovered),
     simulated: facts.replicas.some((one) => one.kind === 'answered' && one.deployment.simulated),
     ...(facts.settled.some(({ deployment }) => deployment.unconfirmed) && { unconfirmed: true }),
+    ...(facts.settled.some(
+      ({ deployment }) => deployment.meshCaIsStable ?? deployment.meshCaPolicy === 'stable',
+    ) && { meshCaIsStable: true }),
     ...(facts.log && { log: facts.log }),
     ...(first === undefined
       ? {}

@@ -36,6 +36,7 @@ import { ClientError } from '../errors.ts';
 import { gpuField } from './gpus.ts';
 import { trustFromWire, type Trust } from './trust.ts';
 import { clusterIdFromWire, generationFromWire, markFromWire, plainText } from '../wire.ts';
+import type { TrustExchange } from './known-trust.ts';
 
 /** Label signed with the channel binding to prove possession of a key (proto/witan/workload). */
 const POSSESSION_LABEL = 'witan/v1/possession';
@@ -98,6 +99,7 @@ export async function fetchCredentials(
   request: CredentialsRequest,
   requestKey: Uint8Array,
   settings: AppraisalSettings,
+  exchange: TrustExchange,
 ): Promise<Credentials> {
   const { connection, timeoutMs } = attempt;
   const publicKey = spkiOf(request.privateKey);
@@ -113,6 +115,7 @@ export async function fetchCredentials(
       volumeToken: request.volumeToken ?? new Uint8Array(),
       needsAllSecrets: request.needsAllSecrets ?? false,
       deferrable: true,
+      known: exchange.known,
       meshVersion: MESH_VERSION,
       ...(await gpuField(attempt)),
     },
@@ -143,7 +146,11 @@ export async function fetchCredentials(
     secretVersions,
     importedSecrets: importedSecretsOf(wire),
     transitKeys: transitKeysOf(wire, workload),
-    trust: trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate),
+    trust: trustFromWire(
+      exchange.complete(wire.trust),
+      wire.rootCertificate,
+      wire.meshCaCertificate,
+    ),
     clusterId: clusterIdFromWire(wire.clusterId),
     generation,
     notAfter,

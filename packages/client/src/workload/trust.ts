@@ -12,6 +12,7 @@ import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
 import { markFromWire } from '../wire.ts';
 import { tokenKeysFromWire } from './tokens.ts';
+import type { TrustExchange } from './known-trust.ts';
 
 /** CA certificates and CRLs in DER, the active ones first. */
 export interface Trust {
@@ -33,6 +34,8 @@ export interface Trust {
   readonly isWatched: boolean;
   /** The workload's part of the service mesh; undefined if it is not in one. */
   readonly mesh: Mesh | undefined;
+  /** For workloads in `mesh`: their certificates of earlier generations are revoked. */
+  readonly validFrom?: ReadonlyMap<string, number>;
   /** Credentials need no renewal if they came with this tag, in this generation or a later one. */
   readonly keeps?: { readonly tag: string; readonly generation: number };
 }
@@ -59,6 +62,7 @@ export interface TrustRequest {
 export async function fetchTrust(
   attempt: Attempt,
   request: TrustRequest,
+  exchange: TrustExchange,
 ): Promise<{ readonly trust: Trust; readonly mark: HighWaterMark }> {
   const { connection, timeoutMs } = attempt;
   const { workload = '', changedFrom = '', signal } = request;
@@ -66,11 +70,22 @@ export async function fetchTrust(
   const waitMs = Math.ceil(Math.max(0, Math.min(request.waitMs ?? 0, timeoutMs / 2)));
   const wire = await connection.unary(
     WorkloadService.method.getTrust,
-    { workload, changedFrom, waitMs, meshVersion: MESH_VERSION, ignoresUnknownFields: true },
+    {
+      workload,
+      changedFrom,
+      waitMs,
+      meshVersion: MESH_VERSION,
+      ignoresUnknownFields: true,
+      known: exchange.known,
+    },
     { timeoutMs, ...(signal && { signal }) },
   );
   checkAuthorities(wire.rootCertificate, wire.meshCaCertificate);
-  const trust = trustFromWire(wire.trust, wire.rootCertificate, wire.meshCaCertificate);
+  const trust = trustFromWire(
+    exchange.complete(wire.trust),
+    wire.rootCertificate,
+    wire.meshCaCertificate,
+  );
   return { trust, mark: markFromWire(wire.highWaterMark).mark };
 }
 
@@ -96,6 +111,9 @@ export function trustFromWire(
     tag: wire?.tag ?? '',
     isWatched: wire?.watched ?? false,
     mesh: meshFromWire(wire?.mesh),
+    validFrom: new Map(
+      Object.entries(wire?.validFrom ?? {}).map(([name, first]) => [name, Number(first)]),
+    ),
     ...(wire !== undefined &&
       wire.credentialsTag !== '' && {
         keeps: { tag: wire.credentialsTag, generation: Number(wire.oldestGeneration) },

@@ -21,15 +21,17 @@ import {
   type Seed,
 } from '@witan/keys';
 import { transitionHash, type RotationStep, type Transition } from '@witan/manifest';
-import { saltFor, type StateView } from '@witan/state-machine';
-import { held, meshCaSeed, rootSeed, salted } from './key-seeds.ts';
+import { activeMeshCa, saltFor, type StateView } from '@witan/state-machine';
+import { held, rootSeed, salted } from './key-seeds.ts';
 
 const HOUR_MS = 3_600_000;
 const YEAR_MS = 365 * 24 * HOUR_MS;
 const ROOT_LIFETIME_MS = 20 * YEAR_MS;
-const MESH_CA_LIFETIME_MS = 10 * YEAR_MS;
-/** CA certificates are backdated further than leaves, so that their validity covers every leaf. */
-const CA_CLOCK_SKEW_MS = 24 * HOUR_MS;
+/**
+ * A root is valid from the first date, and for its lifetime after the second at least. Every other
+ * CA has its root's validity, so none depends on the clock that created it.
+ */
+const [ROOT_START_MS, ROOT_CREATED_MS_MIN] = [Date.UTC(2000, 0), Date.UTC(2026, 0)];
 
 /** Inputs for creating CAs. */
 export interface AuthorityOptions {
@@ -52,11 +54,7 @@ export function createCertificates(
   const rootKey = deriveRootCaKey(ofRoot, clusterId, rotations.root.active);
   const authority = loadCertificateAuthority(rootKey, root);
   const place = { generation: transition.generation, hash: transitionHash(transition, crypto) };
-  const { timeMs } = transition;
-  const meshCa = createMeshCa({ seed, clusterId, ...place, rotation: 0 }, authority, {
-    timeMs,
-    simulated,
-  });
+  const meshCa = createMeshCa({ seed, clusterId, ...place, rotation: 0 }, authority, simulated);
   return { root, meshCa };
 }
 
@@ -73,19 +71,17 @@ export function rotationCertificates(
   const ofRoot = held(rootSeed(seedOf, view, rotations.root.active));
   const rootKey = deriveRootCaKey(ofRoot, clusterId, rotations.root.active);
   const inUse = loadCertificateAuthority(rootKey, rootCertificate);
-  const request = { timeMs, simulated };
   if (step.target === 'mesh-ca' && step.step === 'prepare') {
     const rotation = rotations.meshCa.newest + 1;
     const place = { seed, clusterId, generation, hash, rotation };
-    return [createMeshCa(place, inUse, request)];
+    return [createMeshCa(place, inUse, simulated)];
   }
   if (step.target !== 'root') return [];
   if (step.step === 'prepare') {
     const next = createRoot(seed, clusterId, rotations.root.newest + 1, timeMs, simulated);
     const cross = createCrossCertificate(inUse, next, {
       serial: randomSerial(),
-      notBefore: unixMillis(Math.max(timeMs - CA_CLOCK_SKEW_MS, inUse.validity.notBefore)),
-      notAfter: inUse.validity.notAfter,
+      ...inUse.validity,
       simulated,
     });
     return [next, cross];
@@ -94,10 +90,9 @@ export function rotationCertificates(
   if (step.step !== 'activate' || beside === undefined) return [];
   const ofNext = held(rootSeed(seedOf, view, newest));
   const next = loadCertificateAuthority(deriveRootCaKey(ofNext, clusterId, newest), beside);
-  const rotation = rotations.meshCa.active;
-  const ofMeshCa = held(meshCaSeed(seedOf, view, { generation, rotation }));
-  const place = { seed: ofMeshCa, clusterId, generation, hash, rotation };
-  return [createMeshCa(place, next, request)];
+  const ca = activeMeshCa(view);
+  const ofMeshCa = salted(held(seedOf(ca.seed)), view, ca.salt);
+  return [createMeshCa({ ...ca, seed: ofMeshCa, clusterId, hash: ca.transition }, next, simulated)];
 }
 
 /** A seed that the state names as one in use, so that every member holds it. */
@@ -117,8 +112,8 @@ function createRoot(
     clusterId,
     rotation,
     serial: randomSerial(),
-    notBefore: unixMillis(timeMs - CA_CLOCK_SKEW_MS),
-    notAfter: unixMillis(timeMs + ROOT_LIFETIME_MS),
+    notBefore: unixMillis(Math.max(0, Math.min(ROOT_START_MS, timeMs - 24 * HOUR_MS))),
+    notAfter: unixMillis(Math.max(timeMs, ROOT_CREATED_MS_MIN) + ROOT_LIFETIME_MS),
     simulated,
   });
 }
@@ -134,7 +129,7 @@ interface MeshCaPosition {
 function createMeshCa(
   { seed, clusterId, generation, hash, rotation }: MeshCaPosition,
   root: CertificateAuthority,
-  { timeMs, simulated }: { readonly timeMs: number; readonly simulated: boolean },
+  simulated: boolean,
 ): Uint8Array {
   return createMeshCaCertificate({
     root,
@@ -143,8 +138,7 @@ function createMeshCa(
     transition: hash,
     rotation,
     serial: randomSerial(),
-    notBefore: unixMillis(Math.max(timeMs - CA_CLOCK_SKEW_MS, root.validity.notBefore)),
-    notAfter: unixMillis(Math.min(timeMs + MESH_CA_LIFETIME_MS, root.validity.notAfter)),
+    ...root.validity,
     simulated,
   });
 }

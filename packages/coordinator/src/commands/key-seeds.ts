@@ -1,7 +1,8 @@
 /** Selects the seed from which a CA's keys derive: the one of its time, with its salt (I8, I9). */
-import type { Generation, Sha256Hex } from '@witan/core';
-import { deriveSaltedSeed, type Seed } from '@witan/keys';
-import { saltOf, type StateView } from '@witan/state-machine';
+import type { KeyObject } from 'node:crypto';
+import type { Sha256Hex } from '@witan/core';
+import { deriveMeshCaKey, deriveSaltedSeed, type Seed } from '@witan/keys';
+import { saltOf, type MeshCaKey, type StateView } from '@witan/state-machine';
 
 /** The state that says how each key derives. */
 export type KeyView = Pick<StateView, 'clusterId' | 'rotations' | 'sections'>;
@@ -15,14 +16,14 @@ export function rootSeed(seedOf: SeedOf, view: KeyView, rotation: number): Seed 
   return seed && salted(seed, view, saltOf(view, 'root', rotation));
 }
 
-/** For a mesh CA. @returns undefined if it is not held */
-export function meshCaSeed(
-  seedOf: SeedOf,
-  view: KeyView,
-  { generation, rotation }: { readonly generation: Generation; readonly rotation: number },
-): Seed | undefined {
-  const seed = seedOf(view.rotations.seedOfMeshCa(generation, rotation));
-  return seed && salted(seed, view, saltOf(view, 'mesh-ca', rotation));
+/** A mesh CA's key. @returns undefined if its seed is not held */
+export function meshCaKeyOf(seedOf: SeedOf, view: KeyView, ca: MeshCaKey): KeyObject | undefined {
+  const { generation, transition, rotation, salt } = ca;
+  const seed = seedOf(ca.seed);
+  return (
+    seed &&
+    deriveMeshCaKey(salted(seed, view, salt), view.clusterId, generation, transition, rotation)
+  );
 }
 
 /** The seed itself if there is no salt. */
@@ -35,7 +36,7 @@ export function salted(
 }
 
 /** A seed that the state names as one in use, so that every member holds it. */
-export function held(seed: Seed | undefined): Seed {
+export function held<Key extends Seed | KeyObject>(seed: Key | undefined): Key {
   if (seed === undefined) throw new Error('a seed that is in use is held');
   return seed;
 }

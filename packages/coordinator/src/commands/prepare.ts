@@ -3,23 +3,32 @@
  * certificates and signatures that only a leader provides.
  */
 import { toHex, unixMillis, type Clock, type Crypto, type SlotName } from '@witan/core';
-import { deriveHistorySigningKey, randomSerial, signP256, spkiOf } from '@witan/keys';
+import { deriveHistorySigningKey, nodeRandom, signP256, spkiOf } from '@witan/keys';
 import {
   nextTransition,
   transitionBytes,
+  workloadSerial,
   type FirstOwners,
   type ParseManifest,
   type ValidatedManifest,
 } from '@witan/manifest';
 import { inTurns, type Lagging } from '@witan/replica';
 import {
+  activeMeshCa,
+  CERTIFICATES_SINCE,
   changesOwners,
   encodeCommand,
   isAccepted,
+  isCrowded,
+  isSimulated,
+  lifetimeSecondsOf,
   manifestIn,
+  oldestGeneration,
   OWNER_CHANGES_SINCE,
+  reachedQuota,
   saltFor,
   SALTS_SINCE,
+  SERIAL_BYTES,
   versionNeeded,
   type CommandResult,
   type SetManifestCommand,
@@ -29,7 +38,6 @@ import { completedBy } from './approve.ts';
 import { dealNext, activeStateOf, seedParts, type SeedSource } from './seed-parts.ts';
 import type { Operation } from './operations.ts';
 import { refuseFirstManifest } from '../first-owners.ts';
-import { isSimulated } from '../evidence/simulated.ts';
 import { nodeScheduler } from '../scheduler.ts';
 
 /** Certificates are backdated for verifiers whose clocks are behind. */
@@ -37,6 +45,8 @@ const CLOCK_SKEW_MS = 5 * 60_000;
 
 /** The holders of one ordinal's volumes share this part of the quota: 4,096 certificates. */
 const HOLDER_QUOTA_DIVISOR = 64;
+
+const MIGRATION_RETRY_MS = 60_000;
 
 /** A command records 64 bytes of a measurement at most; none is longer. */
 const MEASUREMENT_HEX_MAX = 128;
@@ -167,30 +177,46 @@ async function prepareManifest(
   return lagging === undefined ? ordered(command, true) : answered(options, tooOld(lagging));
 }
 
-/**
- * Limits each workload to half of the certificate quota if there are other workloads (I10). Only
- * the leader enforces this, so that replaying a log with more still gives the same state.
- */
+/** Only the leader enforces quotas, so that replaying a log with more gives the same state. */
 async function prepareIssue(
   operation: Operation & { kind: 'issue' },
   options: PreparerOptions,
 ): Promise<Prepared> {
   const { view, clock } = options;
-  const isAlone = view.manifest?.workloads.size === 1;
-  const placesMax = options.issuedMax / (isAlone ? 1 : 2);
   const holderMax = options.issuedMax / HOLDER_QUOTA_DIVISOR;
   const limitReached = (): number | undefined => {
     if (view.resultOf(operation.requestKey) !== undefined) return undefined;
     const nowMs = clock.now();
-    if (view.isIssuedFullFor(operation.workload, placesMax, nowMs - CLOCK_SKEW_MS))
-      return placesMax;
-    return isOrdinalFull(view, operation, holderMax, nowMs) ? holderMax : undefined;
+    if (isOrdinalFull(view, operation, holderMax, nowMs)) return holderMax;
+    return reachedQuota(view, operation.workload, nowMs, options.issuedMax);
   };
+  if (isCrowded(view) && view.versions.inUse < CERTIFICATES_SINCE) offerMigration(options);
   if (limitReached() !== undefined) await options.confirm();
   const expected = limitReached();
   return expected === undefined
     ? preparePlain(operation, () => identityCommand(operation, options), options)
     : answered(options, { kind: 'issued-full', expected });
+}
+
+/** When each state was last offered the migration, by the leader's clock. */
+const offeredAtMs = new WeakMap<object, number>();
+
+/** No certificate waits for this. It fails while a member is too old, and is repeated later. */
+function offerMigration({ view, clock, require }: PreparerOptions): void {
+  if (Math.abs(clock.now() - (offeredAtMs.get(view) ?? 0)) < MIGRATION_RETRY_MS) return;
+  offeredAtMs.set(view, clock.now());
+  require(CERTIFICATES_SINCE).catch(() => undefined);
+}
+
+/**
+ * A state version ends the way back to an older build. So an existing cluster migrates only when
+ * further updates would fill its records, or revoke a certificate by pruning its manifest (I17).
+ */
+function needsMigration({ view, clock }: PreparerOptions): boolean {
+  if (view.versions.inUse >= CERTIFICATES_SINCE) return false;
+  if (view.generation === 0 || isCrowded(view)) return true;
+  const [oldest, nowMs] = [oldestGeneration(view), clock.now()];
+  return [...view.issued()].some((one) => one.generation < oldest && one.notAfterMs > nowMs);
 }
 
 /**
@@ -206,9 +232,10 @@ function isOrdinalFull(
   if (instance === undefined) return false;
   const serials = view.volumes.serialsOf({ workload, ordinal: instance.ordinal });
   if (serials.size < holderMax) return false;
+  const since = activeMeshCa(view).generation;
   const revocable = [...serials]
-    .map((serial) => view.issuedBySerial(serial))
-    .filter((record) => record?.generation === view.generation && record.notAfterMs > nowMs);
+    .flatMap((serial) => view.issuedBySerial(serial) ?? [])
+    .filter((record) => record.generation >= since && record.notAfterMs > nowMs);
   return revocable.length >= holderMax;
 }
 
@@ -237,6 +264,9 @@ async function activateVersion(
   if (manifest && changesOwners(options.view.manifest, options.parseManifest(manifest))) {
     // Only if possible: owners must be able to replace a key in the middle of an upgrade.
     await options.require(OWNER_CHANGES_SINCE);
+  }
+  if (operation.kind === 'set-manifest' && needsMigration(options)) {
+    await options.require(CERTIFICATES_SINCE);
   }
   return await options.require(neededFor(operation, options));
 }
@@ -334,12 +364,12 @@ function identityCommand(
   { view, clock }: PreparerOptions,
 ): Uint8Array {
   const workload = view.manifest?.workloads.get(operation.workload);
-  const lifetimeMs = (workload?.certificateLifetimeSeconds ?? 60) * 1000;
+  const lifetimeMs = (workload === undefined ? 60 : lifetimeSecondsOf(view, workload)) * 1000;
   const nowMs = clock.now();
   return encodeCommand({
     ...operation,
     kind: 'issue-certificate',
-    serial: toHex(randomSerial()),
+    serial: workloadSerial(toHex(nodeRandom.bytes(SERIAL_BYTES)), operation.generation),
     notBeforeMs: unixMillis(nowMs - CLOCK_SKEW_MS),
     notAfterMs: unixMillis(nowMs + lifetimeMs),
     recorded: {

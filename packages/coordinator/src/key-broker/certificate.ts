@@ -11,9 +11,9 @@ import {
   loadCertificateAuthority,
 } from '@witan/keys';
 import type { Cluster } from '@witan/replica';
+import { isSimulated } from '@witan/state-machine';
 import { rootSeed } from '../commands/key-seeds.ts';
 import { seedOf } from '../commands/seed-parts.ts';
-import { isSimulated } from '../evidence/simulated.ts';
 
 /** Path length constraints let a guest follow at most this many root rotations. */
 const CROSS_CERTIFICATES_MAX = 2;

@@ -5,10 +5,10 @@ import { developmentRootsOf } from '@witan/evidence';
 import { nodeCrypto as crypto, systemClock as clock } from '@witan/keys';
 import { azureGuest, type AzureGuest } from '@witan/tee-sim/testing';
 import { expect, it } from 'vitest';
+import { isSimulated } from '@witan/state-machine';
 import { Rules } from '../../src/evidence/rules.ts';
 import { collectSelfEvidence } from '../../src/evidence/self.ts';
 import { isSamePodVm, similarValues } from '../../src/evidence/similar.ts';
-import { isSimulated } from '../../src/evidence/simulated.ts';
 import { manifestWith } from '../support/rules.ts';
 
 const OTHER = new Uint8Array(48).fill(7);

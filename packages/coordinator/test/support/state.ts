@@ -28,13 +28,16 @@ import {
   type RotationStep,
 } from '@witan/manifest';
 import {
+  encodeCommand,
   ISSUED_MAX,
   nodeIdOf,
   requestKey,
   StateMachine,
+  type CertificateLimits,
   type CommandResult,
   type PodInstance,
   type RequestKey,
+  type SnapshotOptions,
 } from '@witan/state-machine';
 import { prepareOperation, type Prepared } from '../../src/commands/prepare.ts';
 import type { Operation } from '../../src/commands/operations.ts';
@@ -55,12 +58,19 @@ export class LeaderState {
     generateKeyPairSync('ec', { namedCurve: 'P-256' });
   #requests = 0;
 
-  constructor() {
+  /** The state version that the leader activates on request. It pretends to activate others. */
+  supported: number | undefined;
+  /** The digest of the key that `issue` certifies. */
+  spkiSha256: string = '51'.repeat(32);
+  readonly options: SnapshotOptions;
+
+  constructor(certificateLimits: Partial<CertificateLimits> = {}) {
+    this.options = { ...parsing, certificateLimits };
     const incarnation = incarnationId('1'.repeat(64));
     const slot = slotName('witan-0');
     const member = { slot, incarnation, nodeId: nodeIdOf(incarnation), address: 'witan-0:1' };
     const genesis = { clusterId: CLUSTER, epoch: epoch(1), slots: [slot], members: [member] };
-    this.machine = StateMachine.genesis(genesis, parsing);
+    this.machine = StateMachine.genesis(genesis, this.options);
   }
 
   /** Sets a manifest with these workloads, each with what a pod's measured document gives it. */
@@ -98,7 +108,7 @@ export class LeaderState {
       kind: 'issue',
       requestKey,
       workload,
-      spkiSha256: sha256Hex('51'.repeat(32)),
+      spkiSha256: sha256Hex(this.spkiSha256),
       evidenceSha256: sha256Hex('e1'.repeat(32)),
       generation: this.machine.generation,
       servedBy: slotName('witan-0'),
@@ -148,7 +158,13 @@ export class LeaderState {
   async #prepare(operation: Operation): Promise<Prepared> {
     const { seed, machine: view, clock, issuedMax } = this;
     const confirm = (): Promise<void> => Promise.resolve();
-    const require = () => Promise.resolve(undefined);
+    const require = (version: number) => {
+      if (version === this.supported && view.versions.inUse < version) {
+        const members = view.members.map(({ incarnation }) => ({ incarnation, version }));
+        this.apply(encodeCommand({ kind: 'use-version', version, members }));
+      }
+      return Promise.resolve(undefined);
+    };
     const seeds = { seedOf: () => seed, candidateOf: () => undefined };
     const options = { ...seeds, view, confirm, require, clock, ...parsing, issuedMax };
     return await prepareOperation(operation, options);

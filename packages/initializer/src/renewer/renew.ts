@@ -79,7 +79,9 @@ export class Renewal {
     await options.writeTrust(current.trust);
     const delayMs = Math.min(options.checkMs, (current.notAfter - Date.now()) / 2);
     renewal.#dueMs = performance.now() + delayMs;
-    if (!isIssuedBy(current.certificate, current.trust.meshCas[0])) renewal.#scheduleRenewal();
+    const { certificate, trust } = current;
+    const isRevoked = isListed(certificate, trust.revocationLists);
+    if (isRevoked || !isIssuedBy(certificate, trust.meshCas[0])) renewal.#scheduleRenewal();
     return renewal;
   }
 

@@ -57,7 +57,7 @@ function mayKeep({ generation, issuedTag, isRevoked }: Held, { keeps }: Bundle):
   return keeps.tag === issuedTag && generation >= keeps.generation && !isRevoked;
 }
 
-/** Whether a CRL contains the certificate's serial number, which is 16 random bytes. */
+/** Whether a CRL contains the certificate's serial number, which is too long to occur by chance. */
 export function isListed(certificate: Uint8Array, lists: readonly Uint8Array[]): boolean {
   const serial = Buffer.from(new X509Certificate(certificate).serialNumber, 'hex');
   return lists.some((list) => Buffer.from(list).includes(serial));

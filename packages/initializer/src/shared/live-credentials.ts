@@ -6,6 +6,7 @@ import { workloadIdentityOf, type WorkloadIdentity } from '@witan/keys';
 import { meshViewOf, readMesh, type MeshView } from '@witan/manifest';
 import { InitializerError } from '../errors.ts';
 import { MESH_FILE } from './files/mesh-rules.ts';
+import { VALID_FROM_FILE } from './output.ts';
 
 /** One consistent set of the pod's files. */
 export interface PodCredentials extends WorkloadIdentity {
@@ -15,6 +16,8 @@ export interface PodCredentials extends WorkloadIdentity {
   readonly rootsPem: string;
   /** One PEM block per CRL. */
   readonly crlPems: readonly string[];
+  /** By workload: its certificates of earlier generations are revoked. */
+  readonly validFrom?: ReadonlyMap<string, number>;
   /** Expiry of the certificate, in Unix milliseconds. */
   readonly notAfter: number;
   /** Denies everything if the manifest does not list the pod in the mesh. */
@@ -63,12 +66,13 @@ export class WrittenCredentials implements LiveCredentials {
 async function readCredentials(directory: string): Promise<PodCredentials> {
   const read = (name: string): Promise<string> => readFile(join(directory, name), 'utf8');
   try {
-    const [keyPem, chainPem, rootsPem, crls, rules] = await Promise.all([
+    const [keyPem, chainPem, rootsPem, crls, rules, validFrom] = await Promise.all([
       read('key.pem'),
       read('cert.pem'),
       read('ca.pem'),
       read('crl.pem'),
       readFile(join(directory, MESH_FILE)),
+      read(VALID_FROM_FILE),
     ]);
     const certificate = new X509Certificate(chainPem);
     const identity = workloadIdentityOf(certificate);
@@ -79,6 +83,7 @@ async function readCredentials(directory: string): Promise<PodCredentials> {
       chainPem,
       rootsPem,
       crlPems: crls.match(/-----BEGIN X509 CRL-----[^-]+-----END X509 CRL-----\n/g) ?? [],
+      validFrom: new Map(Object.entries(JSON.parse(validFrom) as Record<string, number>)),
       notAfter: Date.parse(certificate.validTo),
       mesh: meshViewOf(readMesh(rules), identity.workload),
     };

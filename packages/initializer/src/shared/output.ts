@@ -47,13 +47,23 @@ export async function writtenOutput(directory: string): Promise<WrittenOutput | 
 }
 
 /** Roots, CRLs and token keys. They are written ahead of the certificate, unlike `mesh-ca.pem`. */
-export function trustFiles({ roots, revocationLists, tokenKeys }: Trust): readonly OutputFile[] {
+export function trustFiles(trust: Trust): readonly OutputFile[] {
+  const { roots, revocationLists, tokenKeys } = trust;
   const jwks = `${JSON.stringify(tokenKeySet(tokenKeys, 'jwt-svid'))}\n`;
   return [
     { name: 'ca.pem', content: roots.map(certificatePem).join(''), mode: 0o444 },
     ...crlFiles(revocationLists),
+    ...validFromFiles(trust),
     ...(tokenKeys.length === 0 ? [] : [{ name: 'jwks.json', content: jwks, mode: 0o444 } as const]),
   ];
+}
+
+/** The first valid generation of the pod's peers in the mesh, as a JSON object. */
+export const VALID_FROM_FILE = 'valid-from.json';
+
+function validFromFiles({ mesh, validFrom }: Trust): readonly OutputFile[] {
+  const content = `${JSON.stringify(Object.fromEntries(validFrom ?? []))}\n`;
+  return mesh === undefined ? [] : [{ name: VALID_FROM_FILE, content, mode: 0o444 }];
 }
 
 /** No file if there are no CRLs. */

@@ -47,3 +47,17 @@ test('refuses a certificate outside its validity, or without the CRL of either C
     expect(verify(blocks, { ...trust, crlPems }).kind).toBe('unknown-ca');
   }
 });
+
+test('refuses a certificate of a retired generation that no CRL lists any more', () => {
+  const { authority, blocks } = setUp();
+  const kindWith = (workload: string, generation: number): string => {
+    const validFrom = new Map([[workload, generation]]);
+    const verifier = new PeerVerifier({ spiffeId, ...authority.trust(), validFrom });
+    return verifier.verify(readChain(blocks)).kind;
+  };
+  expect([kindWith('db', 7), kindWith('web', 8), kindWith('db', 8)]).toEqual([
+    'valid',
+    'valid',
+    'revoked',
+  ]);
+});

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { onTestFinished } from 'vitest';
 import { toPem } from '@witan/attestation';
-import { clusterId, generation, sha256Hex, unixMillis, utf8 } from '@witan/core';
+import { clusterId, fromHex, generation, sha256Hex, toHex, unixMillis, utf8 } from '@witan/core';
 import {
   certificatePem,
   createMeshCaCertificate,
@@ -16,7 +16,13 @@ import {
   spkiOf,
   type CertificateAuthority,
 } from '@witan/keys';
-import { meshViewOf, readMesh, type MeshView, type ReportedCall } from '@witan/manifest';
+import {
+  meshViewOf,
+  readMesh,
+  workloadSerial,
+  type MeshView,
+  type ReportedCall,
+} from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
 import type { LiveCredentials, PodCredentials } from '../../src/shared/live-credentials.ts';
 import { virtualAddress } from '../../src/mesh/addresses.ts';
@@ -71,7 +77,7 @@ export class Authority {
 
   issue(workload: string, key: KeyObject, more: { ordinal?: number; domain?: string } = {}) {
     const meshCa = this.meshCas.at(-1) as CertificateAuthority;
-    const serial = randomSerial();
+    const serial = fromHex(workloadSerial(toHex(randomSerial()), 7));
     const spiffeId = `spiffe://${more.domain ?? 'witan.test'}/workload/${workload}`;
     const leaf = issueLeafCertificate(meshCa, {
       subjectSpki: spkiOf(key),

@@ -70,8 +70,7 @@ describe('one injector', () => {
     expect(workload.warnings).toEqual(['is audited']);
     expect(Buffer.from(workload.initdata).toString()).toMatch(/"audit": ?true/);
     expect(JSON.stringify(manifestFields(workload, { audit: false }))).toBe(
-      '{"dnsNames":["web"],"ipAddresses":[],"secrets":[],' +
-        '"certificateLifetimeSeconds":86400,"audit":[false,true]}',
+      '{"dnsNames":["web"],"ipAddresses":[],"secrets":[],' + '"audit":[false,true]}',
     );
     expect(() => transform(annotated('yes'))).toThrow(advising('"true" or "false"'));
     expect(() => transform(annotated('true'), { kubernetesMinor: 28 })).toThrow(

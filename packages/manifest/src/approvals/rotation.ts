@@ -12,6 +12,9 @@ import { POSITION_FIELDS, type ChangePosition } from './approvals.ts';
 /** Steps of the rotation of a CA, in their order. */
 export type CaStep = 'prepare' | 'activate' | 'retire';
 
+/** Whether the mesh CA stays across manifest updates, or each one creates its own. */
+export type MeshCaPolicy = 'stable' | 'per-update';
+
 /** One step of a rotation. */
 export type RotationStep =
   /** The next version of a secret, for all workloads that list the name. */
@@ -29,6 +32,8 @@ export type RotationStep =
       /** Do not wait for workloads that still have only the previous CA. */
       readonly force: boolean;
     }
+  /** Applies from the next mesh CA on. */
+  | { readonly target: 'mesh-ca-policy'; readonly policy: MeshCaPolicy }
   /** Generates and distributes the next seed, or discards the previous one. */
   | { readonly target: 'seed'; readonly step: 'prepare' | 'retire' }
   /** Activates the seed with this commitment; see seed-link.ts. */
@@ -53,6 +58,8 @@ export function rotationText(step: RotationStep): string {
       return 'sealing';
     case 'confirm':
       return `confirm ${step.recovery}`;
+    case 'mesh-ca-policy':
+      return `mesh-ca-policy ${step.policy}`;
     case 'root':
     case 'mesh-ca':
       return `${step.target} ${step.step}${step.force ? ' force' : ''}`;
@@ -78,6 +85,10 @@ export function rotationOfText(text: string): RotationStep | undefined {
   if (target === 'confirm') {
     const recovery = third === undefined ? digestOf(second) : undefined;
     return recovery && { target, recovery };
+  }
+  if (target === 'mesh-ca-policy') {
+    const isPolicy = second === 'stable' || second === 'per-update';
+    return isPolicy && third === undefined ? { target, policy: second } : undefined;
   }
   if (target === 'seed') return seedStepOf(second, third);
   const isCa = target === 'root' || target === 'mesh-ca';

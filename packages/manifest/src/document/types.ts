@@ -85,6 +85,8 @@ export interface Workload {
   /** Names of the imported secrets that it receives. They need not have a value yet. */
   readonly importedSecrets: readonly string[];
   readonly certificateLifetimeSeconds: number;
+  /** True if the entry sets no lifetime. A stable mesh CA then uses a longer one. */
+  readonly hasDefaultLifetime?: boolean;
   /** Names of the encrypted volumes. Each ordinal has its own volume under each name. */
   readonly encryptedVolumes: readonly string[];
   readonly ordinals: Ordinals;
@@ -131,7 +133,7 @@ export interface ManifestContent {
    * any other generation the field has no effect, so an old file cannot override the check.
    */
   readonly allowQuorumLossAtGeneration: number | undefined;
-  /** Which pods get a new certificate after an update. Undefined means `all`. */
+  /** Which pods get a new certificate after an update. A stable mesh CA ignores it. */
   readonly renewOnUpdate: 'all' | 'changed' | undefined;
   /** The state version that every replica needs to accept it. 0 if the first release does. */
   readonly stateVersion: number;

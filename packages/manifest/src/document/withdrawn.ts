@@ -1,5 +1,7 @@
-/** Finds the workloads whose authorization a manifest update reduces. */
-import type { ManifestContent } from './types.ts';
+/** Finds what a manifest update means for existing certificates. */
+import { dnsNamesOf, hasOrdinal } from './instances.ts';
+import { identityOf, type JsonValue } from './json.ts';
+import type { ManifestContent, Workload } from './types.ts';
 
 /**
  * Workloads that the later manifest removes, or from which it removes reference values. Like
@@ -23,4 +25,21 @@ export function withdrawnWorkloads(
     if (!referenceTexts.every(isKept)) withdrawn.push(name);
   }
   return withdrawn;
+}
+
+type Names = Pick<Workload, 'dnsNames' | 'ipAddresses' | 'ordinals'>;
+
+/** Whether a pod loses its ordinal, or a DNS name or IP address of its certificate. */
+export function losesNames(before: Names, after: Names, ordinal?: number): boolean {
+  if (ordinal !== undefined && !hasOrdinal(after, ordinal)) return true;
+  const kept = new Set([...dnsNamesOf(after, ordinal), ...after.ipAddresses]);
+  return ![...dnsNamesOf(before, ordinal), ...before.ipAddresses].every((one) => kept.has(one));
+}
+
+/** Whether the owners, their thresholds or the Coordinators change. Key order is ignored. */
+export function changesAuthority(before: ManifestContent, after: ManifestContent): boolean {
+  const [one, other] = [before, after].map(({ textBeside }) =>
+    identityOf(JSON.parse(textBeside) as JsonValue),
+  );
+  return one !== other;
 }

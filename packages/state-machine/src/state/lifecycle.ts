@@ -1,7 +1,5 @@
 /** The lifecycle of keys and certificates: rotations and revocations. */
 import { assert, type CanonicalReader, type CanonicalWriter } from '@witan/core';
-import type { NewGeneration } from './tables/ledger.ts';
-import type { IssuedIdentity } from './results.ts';
 import { Revocations } from './tables/revocations.ts';
 import type { GivenShares } from './tables/recovery-shares.ts';
 import { Rotations, type RotationRecord } from './tables/rotations.ts';
@@ -59,16 +57,6 @@ export class Lifecycle {
   /** Called after a full recovery, which may have lost every replica that held the next seed. */
   recovered(): void {
     this.rotations.seeds.recovered();
-  }
-
-  manifestSet(
-    next: Pick<NewGeneration, 'withdrawn' | 'signed'>,
-    index: number,
-    issued: Iterable<IssuedIdentity>,
-  ): void {
-    this.rotations.manifestSet();
-    const { timeMs } = next.signed.transition;
-    this.revocations.revoke(next.withdrawn, { index, timeMs }, issued);
   }
 
   write(writer: CanonicalWriter): void {

@@ -15,10 +15,15 @@ export interface InitialState {
   readonly appliedIndex?: number;
 }
 
+/** Defaults: `ISSUED_MAX`, `CRL_ENTRIES_PLANNED` and `ISSUED_WITNESSES`. */
+export type CertificateLimits = Readonly<Record<'records' | 'revoked' | 'witnesses', number>>;
+
 /** Options that affect how commands are applied. */
 export interface StateMachineOptions {
   /** Must behave identically on every replica, because its results become part of the state. */
   readonly parseManifest: ParseManifest;
+  /** Lower limits, for tests. Must be the same on every replica. */
+  readonly certificateLimits?: Partial<CertificateLimits>;
   /** The highest state version that this replica supports. Default: `STATE_VERSION`. */
   readonly stateVersion?: number;
 }

@@ -73,7 +73,11 @@ function* readParts(
   const membership = Membership.read(reader);
   const ledger = yield* Ledger.read(reader, { clusterId: cluster, epoch: era, ...options });
   const seeds = new Seeds();
-  const issued = yield* IssuedTable.read(reader, appliedIndex);
+  const issued = yield* IssuedTable.read(
+    reader,
+    appliedIndex,
+    new IssuedTable(options.certificateLimits?.records),
+  );
   const parts = {
     clusterId: cluster,
     epoch: era,

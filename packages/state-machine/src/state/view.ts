@@ -27,6 +27,8 @@ import type { Sections } from '../encoding/sections.ts';
 import type { VersionsView } from './commands/versions.ts';
 import type { VolumesView } from './tables/volume-table.ts';
 import type { RequestKey } from '../encoding/request-key.ts';
+import type { CertificatesView } from './certificates/table.ts';
+import type { CertificateLimits } from './options.ts';
 
 /** The outcome of applying one log entry. */
 export interface ApplyResult {
@@ -109,12 +111,9 @@ export interface StateView {
   readonly sections: Pick<Sections, 'get' | 'table'>;
   /** Number of stored certificate records. */
   readonly issuedCount: number;
-  /**
-   * Returns true if the workload has `recordsMax` records and the next certificate prunes nothing.
-   *
-   * @param notBeforeMs start of the next certificate's validity, in Unix milliseconds
-   */
-  isIssuedFullFor(workload: string, recordsMax: number, notBeforeMs: number): boolean;
+  /** The mesh CAs, and what revocation needs beside the records. */
+  readonly certificates: CertificatesView;
+  readonly certificateLimits: CertificateLimits;
   /** Returns a manifest's bytes, or undefined if it was never set or has been pruned. */
   manifestBytes(generation: Generation): Uint8Array | undefined;
   /** Returns the certificate records in log order. */

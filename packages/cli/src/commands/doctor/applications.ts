@@ -83,12 +83,22 @@ export async function diagnoseActive(
     const surroundings = await surroundingsOf(context, options, openKey);
     const { findings } = await diagnoseApplications(client, deployment, statuses, surroundings);
     const workloads = [...deployment.manifest.workloads.values()];
-    return { findings, applications: workloads.flatMap(({ application }) => application ?? []) };
+    return {
+      findings: deployment.meshCaPolicy === 'per-update' ? [PER_UPDATE_CA, ...findings] : findings,
+      applications: workloads.flatMap(({ application }) => application ?? []),
+    };
   } catch (error) {
     if (context.signal.aborted) throw error;
     return { findings: skip('applications', error) };
   }
 }
+
+const PER_UPDATE_CA: Finding = {
+  check: 'mesh-ca',
+  state: 'warning',
+  found: 'every update replaces the mesh CA, and certificates last only a day by default',
+  next: 'unless programs pin one manifest with mesh-ca.pem, run witan rotate mesh-ca-policy stable',
+};
 
 /** A check that cannot run becomes a warning. */
 export async function diagnoseApplications(

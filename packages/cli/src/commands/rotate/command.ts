@@ -57,6 +57,15 @@ export const ROTATE_COMMANDS: readonly Definition[] = [
     run: async (context, step, options) =>
       (await import('./rotate.ts')).rotate(context, `mesh-ca ${step}`, options),
   }),
+  command('rotate mesh-ca-policy <policy>', {
+    description: 'keep the mesh CA across updates (stable), or replace it each time (per-update)',
+    flags: { ...MANIFEST, ...APPROVAL, ...CLUSTER },
+    notes: APPROVAL_NOTES,
+    example: 'witan rotate mesh-ca-policy stable --owner-key alice.pem --endpoint witan-0:7070',
+    exitCodes: CHANGE_CODES,
+    run: async (context, policy, options) =>
+      (await import('./rotate.ts')).rotate(context, `mesh-ca-policy ${policy}`, options),
+  }),
   command('rotate seed <step>', {
     description: 'rotate the seed and all derived keys; STEP is prepare, activate, then retire',
     flags: {

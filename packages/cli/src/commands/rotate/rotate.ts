@@ -157,8 +157,8 @@ export async function revocations(
     (more === 0 ? '' : `And ${more} earlier ones.\n`) +
     (listsLeftOut === 0
       ? ''
-      : `${listsLeftOut} previous mesh CAs have too many revocations for a CRL, so peers ` +
-        'that check CRLs reject all their certificates.\n');
+      : `${listsLeftOut} previous mesh CAs have lost records or too many revocations for a CRL, ` +
+        'so peers that check CRLs reject all their certificates.\n');
   context.printer.result<'Revocations'>(
     {
       ok: true,
@@ -178,8 +178,9 @@ export async function revocations(
 function readStep(words: string, force: boolean): RotationStep {
   const step = rotationOfText(force ? `${words} force` : words);
   if (step !== undefined) return step;
-  const expected =
-    'a secret’s name (DNS label), or prepare, activate or retire; --force only with these';
+  const expected = words.startsWith('mesh-ca-policy ')
+    ? 'stable or per-update'
+    : 'a secret’s name (DNS label), or prepare, activate or retire; --force only with these';
   const fields = { expected, found: words.slice(0, 80) };
   throw new CliError('CLI_USAGE', 'unknown rotation step; see --help', { fields });
 }
@@ -216,6 +217,8 @@ function describeNext(step: RotationStep, { root, meshCa, seed }: RotationsAnswe
       return 'The leader starts a new generation of sealing keys.\n';
     case 'confirm':
       return 'Every Coordinator build that the manifest lists can join again.\n';
+    case 'mesh-ca-policy':
+      return 'It applies from the next manifest update or mesh CA rotation on.\n';
     case 'root':
       return describeCa('Root CA', root);
     case 'mesh-ca':
@@ -263,8 +266,8 @@ function describeSeed({ phase, number, commitment, slotsLeft, neededBy }: SeedPr
   return `${next} ${left}\nIts commitment is ${commitment}.\n`;
 }
 
-function versionOf({ step, version }: RecordedRotation): string {
-  return step === 'sealing' || step.startsWith(CONFIRM) ? '' : `, version ${version}`;
+function versionOf({ version }: RecordedRotation): string {
+  return version === 0 ? '' : `, version ${version}`;
 }
 
 function recordToJson(record: RecordedRotation): Output['RotationStep'] {

@@ -9,8 +9,7 @@ import {
 } from '@witan/protocol';
 import { encodeFloorCheckpoint } from '@witan/manifest';
 import type { EngineStatus, Phase, RecoveryProgress, Replica } from '@witan/replica';
-import { usageOf, type Usage } from '@witan/state-machine';
-import { isSimulated } from '../../evidence/simulated.ts';
+import { isSimulated, usageOf, type Usage } from '@witan/state-machine';
 import { memberToWire } from '../../peers/wire.ts';
 import type { FloorState } from '../../floor/checkpoint-writer.ts';
 import type { SealingState } from '../../sealing/seed-wrapping.ts';

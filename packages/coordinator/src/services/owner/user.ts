@@ -8,7 +8,7 @@ import {
   type SetManifestResponseSchema,
 } from '@witan/protocol';
 import type { Cluster } from '@witan/replica';
-import type { StateView } from '@witan/state-machine';
+import { hasStableCa, isSimulated, type StateView } from '@witan/state-machine';
 import {
   packManifest,
   PublicError,
@@ -16,7 +16,6 @@ import {
   type ServiceRegistration,
 } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
-import { isSimulated } from '../../evidence/simulated.ts';
 import { checkManifest } from './check-manifest.ts';
 import {
   bestMark,
@@ -62,6 +61,9 @@ export function userService(context: ServiceContext): ServiceRegistration<PeerCl
         recoveryHeader: recoveryHeaderOf(view),
         unconfirmed: cluster.isUnconfirmed,
         rootLinks: rootLinksOf(view),
+        meshCaPolicy:
+          manifest === undefined ? 'stable' : (view.certificates.policy ?? 'per-update'),
+        meshCaIsStable: hasStableCa(view),
         simulated: context.simulatedSelf || (manifest !== undefined && isSimulated(manifest)),
         ...(recovery === undefined
           ? {}

@@ -20,7 +20,7 @@ export function certificateSummaries(context: ServiceContext): () => Promise<Sum
     const cluster = clusterOf(context);
     const revocations = context.revocationsOf(cluster);
     await revocations.prepare();
-    const [now, isRevoked] = [context.clock.now(), revocations.matcher()];
+    const [now, isRevoked] = [context.clock.now(), revocations.current().isRevoked];
     const isValid = (one: IssuedIdentity): boolean => one.notAfterMs > now && !isRevoked(one);
     return await inTurns(summarize(cluster.state.machine.issued(), isValid), nodeScheduler);
   };

@@ -3,50 +3,42 @@
  * Workloads control the number of certificates, so the total CRL size is bounded: if it exceeded
  * the message limit, no workload could get credentials (I10).
  */
+import { finishSlices, toHex, type Clock, type Slices } from '@witan/core';
 import {
-  finishSlices,
-  fromHex,
-  toHex,
-  type Clock,
-  type Generation,
-  type Sha256Hex,
-  type Slices,
-  type UnixMillis,
-} from '@witan/core';
-import {
-  deriveMeshCaKey,
   deriveRootCaKey,
   isSimulatedCertificate,
   loadCertificateAuthority,
   meshCaSigner,
   type CertificateSigner,
-  type RevokedCertificate,
-  type Seed,
 } from '@witan/keys';
 import { inTurns, type Cluster } from '@witan/replica';
 import {
+  certificatesOf,
   lossEpochOf,
   SALTS_SINCE,
   type IssuedIdentity,
-  type RotationRecord,
+  type MeshCa,
   type StateView,
 } from '@witan/state-machine';
-import { FormerManifests } from './former-manifests.ts';
 import { nodeScheduler } from '../../scheduler.ts';
 import { SignedLists } from './signed-lists.ts';
-import { meshCaSeed, rootSeed } from '../../commands/key-seeds.ts';
+import { held, meshCaKeyOf, rootSeed } from '../../commands/key-seeds.ts';
 import { seedOf } from '../../commands/seed-parts.ts';
+import {
+  entriesOf,
+  LIST_BYTES,
+  revokedByIssuer,
+  withinBudget,
+  type RevokedIdentity,
+} from './list-contents.ts';
+import { ListVersions, type ListsFor } from './list-patches.ts';
 
 /** Cache lifetime of the revocations, because certificates expire. */
 const LOOKED_UP_MS = 60_000;
-/** Maximum total size of all CRLs: half of the limit for a message to a workload. */
-const LISTS_BYTES_MAX = 2 * 1024 * 1024;
+/** Maximum total size of all CRLs. It holds `CRL_ENTRIES_PLANNED` entries and some more. */
+const LISTS_BYTES_MAX = 2.5 * 1024 * 1024;
 /** Maximum number of certificates listed in a response. The newest are listed. */
 const RECORDS_MAX = 8192;
-/** Size of one CRL entry: a 16-byte serial number, a time, and DER overhead. */
-const ENTRY_BYTES = 37;
-/** Size of an empty CRL. */
-const LIST_BYTES = 400;
 /** More log entries than a cluster ever has. */
 const NUMBERS_PER_EPOCH = 2 ** 36;
 
@@ -59,24 +51,21 @@ export function trustVersion(
   return start + view.generation + view.rotations.count + view.secrets.revision;
 }
 
-/** A revoked certificate. */
-export interface RevokedIdentity extends IssuedIdentity {
-  /** The leader's clock at the revocation. */
-  readonly revokedAt: UnixMillis;
-}
-
 /** The revoked certificates and the CRLs. */
 export interface Revocations {
   /** DER, in the order of generations, the lists of roots before them. */
   readonly lists: readonly Uint8Array[];
   /**
-   * Number of CAs of previous manifests with too many revoked certificates for a CRL. A verifier
+   * Number of former CAs with lost records, or too many revocations for a CRL. A verifier
    * that requires a CRL for each CA rejects all certificates of such a CA.
    */
   readonly listsLeftOut: number;
   /** Revoked and not expired, in the order of their issue; the newest where there are more. */
   readonly revoked: readonly RevokedIdentity[];
   readonly revokedCount: number;
+  readonly isRevoked: (record: IssuedIdentity) => boolean;
+  /** The lists as they are sent to a pod. */
+  readonly listsFor: ListsFor;
 }
 
 interface CachedRevocations {
@@ -94,7 +83,7 @@ export class ClusterRevocations {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #signed = new SignedLists();
-  readonly #formerManifests = new FormerManifests();
+  readonly #versions = new ListVersions();
   #made: CachedRevocations | undefined;
   #making: Promise<unknown> | undefined;
 
@@ -122,13 +111,6 @@ export class ClusterRevocations {
     return this.#fresh() ?? finishSlices(this.slices());
   }
 
-  /** A test for revoked certificates. It is fast after `prepare`. */
-  matcher(): (record: IssuedIdentity) => boolean {
-    const view = this.#cluster.state.machine;
-    const takenAt = this.#formerManifests.takenNames(view);
-    return (record) => (view.revocationOf(record) ?? takenAt(record)) !== undefined;
-  }
-
   /** Computes the revocations, yielding after each manifest and each CRL. */
   *slices(): Slices<Revocations> {
     // If the state changes meanwhile, the result has the old cache key and counts as stale.
@@ -153,58 +135,41 @@ export class ClusterRevocations {
   *#make(now: number): Slices<Revocations> {
     const cluster = this.#cluster;
     const view = cluster.state.machine;
-    yield* this.#readFormerManifests(view, now);
-    const { issuers, revoked } = revokedByIssuer(view, now, this.#formerManifests.takenNames(view));
+    const table = yield* certificatesOf(view);
+    const { issuers, revoked } = revokedByIssuer(view, table, now);
     const roots = rootSigners(cluster);
-    const budget = this.#bytesMax - roots.length * LIST_BYTES;
     // No trusted root covers the CAs of a retired seed.
-    const counting = issuers.filter((place) => seedOfPlace(cluster, place) !== undefined);
-    const kept = withinBudget(counting, budget);
+    const counting = issuers.filter(({ ca }) => seedOf(cluster, ca.seed) !== undefined);
+    const kept = withinBudget(counting, this.#bytesMax - roots.length * LIST_BYTES);
     const wanted = [
-      ...roots.map((issuer) => ({ name: toHex(issuer.keyId), revoked: [], issuer: () => issuer })),
-      ...kept.map(({ revoked: ofIssuer, ...place }) => ({
-        name: `${place.generation}/${place.rotation}`,
-        revoked: ofIssuer,
-        issuer: () => this.#meshSigner(place),
+      ...roots.map((root) => ({ name: toHex(root.keyId), entries: () => [], issuer: () => root })),
+      ...kept.map((one) => ({
+        name: [one.ca.transition, one.ca.rotation, one.ca.seed, one.ca.salt].join('/'),
+        entries: () => entriesOf(one),
+        issuer: () => this.#meshSigner(one.ca),
       })),
     ];
-    const lists: Uint8Array[] = [];
+    const [lists, number]: [Uint8Array[], number] = [[], listNumberOf(view)];
     for (const list of wanted) {
       yield;
-      lists.push(this.#signed.get({ ...list, now, number: listNumberOf(view) }));
+      lists.push(this.#signed.get({ ...list, revoked: list.entries(), now, number }));
     }
-    this.#signed.keep(new Set(wanted.map(({ name }) => name)));
+    const names = wanted.map(({ name }) => name);
+    this.#signed.keep(new Set(names));
     return {
       lists,
+      listsFor: this.#versions.add(lists, names, now),
       listsLeftOut: counting.length - kept.length,
       revoked: revoked.slice(-RECORDS_MAX),
       revokedCount: revoked.length,
+      isRevoked: (one) => view.revocationOf(one) !== undefined || table.lostNames.has(one.serial),
     };
   }
 
-  /** Parses each manifest that still has valid certificates, so that later steps stay short. */
-  *#readFormerManifests(view: StateView, now: number): Slices {
-    const generations = new Set<Generation>();
-    for (const { generation: number, notAfterMs } of view.issued()) {
-      if (notAfterMs > now && number !== view.generation) generations.add(number);
-    }
-    for (const number of generations) {
-      yield;
-      this.#formerManifests.of(view, number);
-    }
-  }
-
-  #meshSigner(place: CaPosition): CertificateSigner {
-    const { generation: number, rotation } = place;
+  #meshSigner(ca: MeshCa): CertificateSigner {
     const view = this.#cluster.state.machine;
-    const transition = transitionOf(view, number);
-    const seed = seedOfPlace(this.#cluster, place);
-    if (seed === undefined) throw new Error('only CAs whose seed counts get a list');
-    const key = deriveMeshCaKey(seed, view.clusterId, number, transition, rotation);
-    // The mark of simulated hardware is part of the CA's name (I11).
-    const simulated =
-      isSimulatedRoot(view) || (this.#formerManifests.of(view, number)?.isSimulated ?? false);
-    return meshCaSigner(key, { generation: number, transition, rotation, simulated });
+    const key = held(meshCaKeyOf((number) => seedOf(this.#cluster, number), view, ca));
+    return meshCaSigner(key, { ...ca, simulated: ca.isSimulated || isSimulatedRoot(view) });
   }
 }
 
@@ -222,91 +187,12 @@ export function rememberRevocations(clock: Clock): RevocationsOf {
   };
 }
 
-interface CaPosition {
-  readonly generation: Generation;
-  readonly rotation: number;
-}
-
-interface Issuer extends CaPosition {
-  readonly revoked: RevokedCertificate[];
-}
-
-/** Every mesh CA whose certificates may still be in use, with its revoked certificates. */
-function revokedByIssuer(
-  view: StateView,
-  now: number,
-  takenAt: ReturnType<FormerManifests['takenNames']>,
-): { readonly issuers: readonly Issuer[]; readonly revoked: readonly RevokedIdentity[] } {
-  const issuers = new Map<string, Issuer>();
-  const enter = (place: CaPosition): RevokedCertificate[] => {
-    const name = `${place.generation}/${place.rotation}`;
-    const entry = issuers.get(name) ?? { ...place, revoked: [] };
-    issuers.set(name, entry);
-    return entry.revoked;
-  };
-  const { meshCa, records } = view.rotations;
-  const activations = records.filter(
-    ({ step }) => step.target === 'mesh-ca' && step.step === 'activate',
-  );
-  enter({ generation: view.generation, rotation: meshCa.active });
-  if (meshCa.phase === 'prepared') {
-    enter({ generation: view.generation, rotation: meshCa.newest });
-  }
-  const all: RevokedIdentity[] = [];
-  for (const record of view.issued()) {
-    if (record.notAfterMs <= now) continue;
-    const revoked = enter(issuerOf(view, activations, record));
-    const revokedAt = view.revocationOf(record)?.timeMs ?? takenAt(record);
-    if (revokedAt === undefined) continue;
-    revoked.push({ serial: fromHex(record.serial), revokedAt });
-    all.push({ ...record, revokedAt });
-  }
-  const sorted = [...issuers.values()].toSorted((one, other) => one.generation - other.generation);
-  return { issuers: sorted, revoked: all };
-}
-
-/** Prefers short CRLs. The active manifest's CAs revoke only displaced holders of volumes. */
-function withinBudget(issuers: readonly Issuer[], bytesMax: number): readonly Issuer[] {
-  let left = bytesMax;
-  const kept = new Set<Issuer>();
-  const sizeOf = ({ revoked }: Issuer): number => LIST_BYTES + revoked.length * ENTRY_BYTES;
-  for (const issuer of issuers.toSorted((one, other) => sizeOf(one) - sizeOf(other))) {
-    left -= sizeOf(issuer);
-    if (left < 0) break;
-    kept.add(issuer);
-  }
-  return issuers.filter((issuer) => kept.has(issuer));
-}
-
 /** A CRL number must increase (RFC 5280), even if a recovery has taken the log index back. */
 function listNumberOf(view: StateView): number {
   return lossEpochOf(view) * NUMBERS_PER_EPOCH + view.appliedIndex;
 }
 
 type Keys = Pick<Cluster, 'seeds' | 'state'>;
-
-/** The seed from which a mesh CA's key derives; undefined if it is retired. */
-function seedOfPlace(cluster: Keys, place: CaPosition): Seed | undefined {
-  return meshCaSeed((number) => seedOf(cluster, number), cluster.state.machine, place);
-}
-
-/** The CA that was in use when a certificate was recorded. */
-function issuerOf(
-  view: StateView,
-  activations: readonly RotationRecord[],
-  { generation: number, index }: IssuedIdentity,
-): CaPosition {
-  if (activations.length === 0) return { generation: number, rotation: 0 };
-  const transition = transitionOf(view, number);
-  const activated = activations.findLast(
-    (record) => record.transition === transition && record.index < index,
-  );
-  return { generation: number, rotation: activated?.version ?? 0 };
-}
-
-function transitionOf(view: StateView, number: Generation): Sha256Hex {
-  return view.transitions[number]?.transition.previous ?? view.head;
-}
 
 function isSimulatedRoot({ rootCertificate }: StateView): boolean {
   return rootCertificate !== undefined && isSimulatedCertificate(rootCertificate);

@@ -8,9 +8,10 @@ import { createRevocationList, type CertificateSigner, type RevokedCertificate }
 
 /** A day longer than any leaf lives, so that the oldest list here outlives a new certificate. */
 const LIST_LIFETIME_MS = 31 * 24 * 3_600_000;
-const REUSED_MS_MAX = 12 * 3_600_000;
+/** A replica keeps an unchanged list this long, and so does a pod. */
+export const REUSED_MS_MAX: number = 12 * 3_600_000;
 /** CRLs are backdated for verifiers whose clocks are behind. */
-const CLOCK_SKEW_MS = 5 * 60_000;
+export const CLOCK_SKEW_MS: number = 5 * 60_000;
 
 /** The contents of a requested CRL. */
 export interface WantedList {
@@ -38,7 +39,8 @@ export class SignedLists {
   get({ name, revoked, number, now, issuer }: WantedList): Uint8Array {
     const content = contentOf(revoked);
     const known = this.#lists.get(name);
-    if (known?.content === content && Math.abs(now - known.atMs) < REUSED_MS_MAX) return known.der;
+    const ageMs = now - (known?.atMs ?? 0);
+    if (known?.content === content && ageMs >= 0 && ageMs < REUSED_MS_MAX) return known.der;
     const der = createRevocationList({
       issuer: issuer(),
       number,

@@ -5,7 +5,6 @@
 import { bytesEqual, type Clock, type SlotName } from '@witan/core';
 import {
   deriveHistorySigningKey,
-  deriveMeshCaKey,
   loadCertificateAuthority,
   signP256,
   spkiOf,
@@ -25,8 +24,9 @@ import {
   type SignedTransition,
 } from '@witan/manifest';
 import type { Cluster } from '@witan/replica';
+import { activeMeshCa } from '@witan/state-machine';
 import { seedInUse } from '../../commands/authorities.ts';
-import { held, meshCaSeed } from '../../commands/key-seeds.ts';
+import { held, meshCaKeyOf } from '../../commands/key-seeds.ts';
 import { seedOf } from '../../commands/seed-parts.ts';
 
 /** A record's canonical bytes under the field `Name`, and the signature over them. */
@@ -99,15 +99,11 @@ export class Signing {
   /** The mesh CA in use; undefined before the first manifest. */
   meshCa(cluster: Cluster): CertificateAuthority | undefined {
     const keys = this.#keysOf(cluster);
-    const { generation, head, meshCaCertificate, rotations } = cluster.state.machine;
+    const view = cluster.state.machine;
+    const { meshCaCertificate } = view;
     if (meshCaCertificate === undefined) return undefined;
     if (keys.meshCa === undefined || !bytesEqual(keys.meshCa.certificateDer, meshCaCertificate)) {
-      const { active } = rotations.meshCa;
-      const place = { generation, rotation: active };
-      const seed = held(
-        meshCaSeed((number) => seedOf(cluster, number), cluster.state.machine, place),
-      );
-      const key = deriveMeshCaKey(seed, cluster.clusterId, generation, head, active);
+      const key = held(meshCaKeyOf((number) => seedOf(cluster, number), view, activeMeshCa(view)));
       keys.meshCa = loadCertificateAuthority(key, meshCaCertificate);
     }
     return keys.meshCa;

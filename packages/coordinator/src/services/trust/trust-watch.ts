@@ -5,10 +5,10 @@
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { ValidatedManifest } from '@witan/manifest';
 import { inTurns } from '@witan/replica';
-import type { StateView } from '@witan/state-machine';
+import { hasStableCa, oldestGeneration, type StateView } from '@witan/state-machine';
 import { nodeScheduler } from '../../scheduler.ts';
 import { trustVersion } from './revocations.ts';
-import { affectedWorkloads, credentialsTag, oldestGeneration } from './update-scope.ts';
+import { affectedWorkloads, credentialsTag, renewsOnlyChanged } from './update-scope.ts';
 
 /** Longest wait, after which the workload is sent the unchanged bundle. */
 const WAIT_MS_MAX = 60_000;
@@ -36,13 +36,17 @@ export interface Watcher {
   readonly workload: string;
   readonly credentials: string;
   readonly generation: number;
+  /** Set outside the mesh, where any workload can be a peer. */
+  readonly revocationNumber?: number | undefined;
 }
 
-/** Undefined if every change concerns the pod. Outside the mesh, any workload can be its peer. */
+/** Undefined if every change concerns the pod. */
 export function watcherOf(view: StateView, workload: string): Watcher | undefined {
-  if (view.manifest?.mesh?.workloads.has(workload) !== true) return undefined;
-  const credentials = credentialsTag(view, workload);
-  return credentials === '' ? undefined : { workload, credentials, generation: view.generation };
+  const isMeshed = view.manifest?.mesh?.workloads.has(workload) === true;
+  const credentials = isMeshed || hasStableCa(view) ? credentialsTag(view, workload) : '';
+  if (credentials === '') return undefined;
+  const revocationNumber = isMeshed ? undefined : view.revocationNumber;
+  return { workload, credentials, generation: view.generation, revocationNumber };
 }
 
 /** The state at the last change of the bundle. */
@@ -102,7 +106,12 @@ export class TrustWatch {
     // Comparing two manifests misses what one between them, or a volume's new holder, has revoked.
     const isOneStep =
       displacements === before?.displacements && generation <= before.generation + 1;
-    if (isOneStep && before.manifest !== undefined && manifest?.renewOnUpdate === 'changed') {
+    if (
+      isOneStep &&
+      before.manifest !== undefined &&
+      manifest !== undefined &&
+      renewsOnlyChanged(view)
+    ) {
       this.#releaseAffected(view, before.manifest, manifest).catch(() => this.#release());
     } else this.#release();
   }
@@ -113,7 +122,7 @@ export class TrustWatch {
     after: ValidatedManifest,
   ): Promise<void> {
     const affected = await inTurns(affectedWorkloads(before, after), nodeScheduler);
-    if (!(await this.#hasAllLists())) return this.#release();
+    if (!hasStableCa(view) && !(await this.#hasAllLists())) return this.#release();
     const oldest = oldestGeneration(view);
     const tags = new Map<string, string>();
     const isConcerned = ({ workload, credentials, generation }: Watcher): boolean => {
@@ -122,7 +131,10 @@ export class TrustWatch {
     };
     // Proxies first: they have connections to cut.
     for (const [release, watcher] of this.#waiting) if (watcher && isConcerned(watcher)) release();
-    for (const [release, watcher] of this.#waiting) if (!watcher) release();
+    const number = view.revocationNumber;
+    for (const [release, watcher] of this.#waiting) {
+      if (!watcher || (watcher.revocationNumber ?? number) !== number) release();
+    }
   }
 
   /** Resolves on a change that concerns the caller, after the timeout, or when it has gone. */

@@ -1,17 +1,14 @@
-/**
- * Decides which pods an update concerns, for manifests with `"renewOnUpdate": "changed"`. Every
- * generation still has its own mesh CA; the other pods keep a certificate of an earlier one.
- */
+/** Decides which pods a change concerns, so that the others neither renew nor wake up. */
 import { hash } from 'node:crypto';
-import { generation, type Slices } from '@witan/core';
-import { workloadsBehind, type Mesh, type ValidatedManifest } from '@witan/manifest';
+import type { Slices } from '@witan/core';
+import { workloadsBehind, type Mesh, type ValidatedManifest, type Workload } from '@witan/manifest';
 import {
-  MANIFESTS_KEPT_BYTES_MAX,
-  MANIFESTS_KEPT_MAX,
+  activeMeshCa,
+  hasStableCa,
+  isSimulated,
   revisionsInUse,
   type StateView,
 } from '@witan/state-machine';
-import { isSimulated } from '../../evidence/simulated.ts';
 
 /** The digest of the part of a manifest that is in every pod's credentials. */
 const settings = new WeakMap<ValidatedManifest, string>();
@@ -21,9 +18,10 @@ const settings = new WeakMap<ValidatedManifest, string>();
  * and Coordinator builds (I12). It is the same on every replica, and empty if all pods renew.
  */
 export function credentialsTag(view: StateView, workload: string): string {
-  const { manifest, rotations, secrets } = view;
+  const { manifest, certificates, secrets } = view;
   const entry = manifest?.workloads.get(workload);
-  if (manifest?.renewOnUpdate !== 'changed' || entry === undefined) return '';
+  if (manifest === undefined || entry === undefined) return '';
+  if (certificates.policy === undefined && !renewsOnlyChanged(view)) return '';
   const common = settings.get(manifest) ?? digestOf([manifest.textBeside, isSimulated(manifest)]);
   settings.set(manifest, common);
   const imported = entry.importedSecrets
@@ -31,29 +29,32 @@ export function credentialsTag(view: StateView, workload: string): string {
     .map(({ version, value, given }) => given?.value ?? (value === undefined ? 0 : version));
   // During a rollout, a pod's values also depend on the other revisions.
   const revisions = revisionsInUse(view, entry);
-  // An update can end a rotation of the mesh CA, or bring the first mesh CA of a new seed.
-  const { phase, active } = rotations.meshCa;
-  const keys = [rotations.count, phase, rotations.seedOfMeshCa(view.generation, active)];
-  return digestOf([common, view.epoch, keys, entry.text, imported, ...revisions]);
+  return digestOf([common, view.epoch, keysOf(view, entry), entry.text, imported, ...revisions]);
+}
+
+/** Whether pods keep their certificates across updates that do not change them. */
+export function renewsOnlyChanged(view: StateView): boolean {
+  return hasStableCa(view) || view.manifest?.renewOnUpdate === 'changed';
+}
+
+/** Identifies the CAs and the derived secrets of a workload. */
+function keysOf(view: StateView, { name, secrets }: Workload): readonly unknown[] {
+  const { rotations, certificates } = view;
+  const { root, meshCa, seeds } = rotations;
+  const { seed, generation } = activeMeshCa(view);
+  // Replicas of 0.3.0 compute the same.
+  if (certificates.policy === undefined) return [rotations.count, meshCa.phase, seed];
+  const mayKeepFormerCa = !hasStableCa(view) && renewsOnlyChanged(view);
+  return [
+    [root.sinceIndex, meshCa.sinceIndex, seeds.number, seeds.phase, seed],
+    mayKeepFormerCa ? 0 : generation,
+    certificates.validFrom.get(name),
+    secrets.map((grant) => rotations.secretVersion(grant.name)),
+  ];
 }
 
 function digestOf(parts: readonly unknown[]): string {
   return hash('sha256', JSON.stringify(parts));
-}
-
-/**
- * The oldest generation whose certificates pods may keep. A certificate counts as revoked once its
- * manifest is pruned. This span is a third of the stored manifests, because a pod can wait for as
- * many updates again before it is told.
- */
-export function oldestGeneration(view: Pick<StateView, 'generation' | 'manifestBytes'>): number {
-  let oldest: number = view.generation;
-  for (let bytes = 0; oldest > 1; oldest -= 1) {
-    bytes += view.manifestBytes(generation(oldest))?.byteLength ?? Infinity;
-    const count = view.generation - oldest + 1;
-    if (count > MANIFESTS_KEPT_MAX / 3 || bytes > MANIFESTS_KEPT_BYTES_MAX / 3) break;
-  }
-  return oldest;
 }
 
 type Entries = Pick<ValidatedManifest, 'workloads' | 'mesh'>;

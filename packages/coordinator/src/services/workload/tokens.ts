@@ -16,7 +16,7 @@ import {
   type IssueTokenRequest,
   type IssueTokenResponseSchema,
 } from '@witan/protocol';
-import { refuseInstance } from '@witan/state-machine';
+import { isSimulated, refuseInstance } from '@witan/state-machine';
 import {
   ConcurrencyLimiter,
   PublicError,
@@ -25,7 +25,6 @@ import {
   type ServiceRegistration,
 } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
-import { isSimulated } from '../../evidence/simulated.ts';
 import { requireGpus } from '../../gpus/require-gpus.ts';
 import { clusterIdBytes, clusterOf, currentView, hostOf, type ServiceContext } from '../context.ts';
 import { acceptable } from '../refusals.ts';

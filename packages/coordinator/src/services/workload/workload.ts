@@ -18,6 +18,7 @@ import {
 } from '@witan/protocol';
 import type { Cluster } from '@witan/replica';
 import {
+  isSimulated,
   refuseInstance,
   requestKey,
   saltOf,
@@ -35,7 +36,6 @@ import {
   type ServiceRegistration,
 } from '@witan/transport';
 import type { PeerClaims, WorkloadClaims } from '../../evidence/rules.ts';
-import { isSimulated } from '../../evidence/simulated.ts';
 import { requireGpus } from '../../gpus/require-gpus.ts';
 import type { Operation, Written } from '../../commands/operations.ts';
 import {
@@ -54,7 +54,7 @@ import { awaitSecrets, importedSecretsOf, initdataOf } from './imported-secrets.
 import { releasedSecrets } from './secrets.ts';
 import { createTransitKeys, releasedTransitKeys } from './transit-keys.ts';
 import { trustTag, watcherOf } from '../trust/trust-watch.ts';
-import { trustOf } from '../trust/trust.ts';
+import { trustOf, type Asker } from '../trust/trust.ts';
 import { tokenDigest, volumeRefusal } from './volume-steps.ts';
 import { seedOf } from '../../commands/seed-parts.ts';
 
@@ -126,8 +126,7 @@ async function getTrust(
     await currentView(context);
     const revocations = context.revocationsOf(clusterOf(context));
     await revocations.prepare();
-    const { lists } = revocations.current();
-    await context.trustWatch.pace(lists.reduce((sum, list) => sum + list.byteLength, 0));
+    await context.trustWatch.pace(revocations.current().listsFor(request.known?.listsTag).bytes);
   }
   const cluster = clusterOf(context);
   // Only pods that the active manifest still lists may renew or fetch the trust bundle.
@@ -138,7 +137,10 @@ async function getTrust(
   return {
     rootCertificate: view.rootCertificate ?? new Uint8Array(0),
     meshCaCertificate: view.meshCaCertificate ?? new Uint8Array(0),
-    trust: trustOf(context, cluster, workload, request.meshVersion),
+    trust: trustOf(context, cluster, workload, request.meshVersion, {
+      known: request.known,
+      matching: claims.workloads,
+    }),
     clusterId: clusterIdBytes(cluster),
     historyPublicKey: view.historyPublicKey ?? new Uint8Array(0),
     highWaterMark: context.signing.mark(cluster),
@@ -191,7 +193,10 @@ async function issueCredentials(
     if (refusal !== undefined) throw volumeRefusal(refusal);
     context.counters.count('certificates_issued');
     const recipient = { ...request, verifiableTypes: peer.verifiableTypes, initdata };
-    return handOut(context, cluster, workload, record, recipient);
+    return handOut(context, cluster, workload, record, {
+      ...recipient,
+      matching: claims.workloads,
+    });
   }
   throw new PublicError('UNAVAILABLE', 'MANIFEST_CHANGING', 'the manifest keeps changing');
 }
@@ -220,7 +225,8 @@ function isUnrotatedSince(
   return index > Math.max(rotations.records.at(-1)?.index ?? 0, secrets.revision);
 }
 
-type Recipient = Pick<IssueCredentialsRequest, 'publicKey' | 'meshVersion'> &
+type Recipient = Asker &
+  Pick<IssueCredentialsRequest, 'publicKey' | 'meshVersion'> &
   Pick<AttestedPeer<PeerClaims>, 'verifiableTypes'> & { readonly initdata?: string | undefined };
 
 /**
@@ -233,7 +239,7 @@ export function handOut(
   cluster: Cluster,
   workload: Workload,
   record: IssuedIdentity,
-  { publicKey, meshVersion, verifiableTypes, initdata }: Recipient,
+  { publicKey, meshVersion, verifiableTypes, initdata, ...asker }: Recipient,
 ): MessageInitShape<typeof IssueCredentialsResponseSchema> {
   const authority = context.signing.meshCa(cluster);
   const { manifest, rootCertificate, historyPublicKey } = cluster.state.machine;
@@ -275,7 +281,7 @@ export function handOut(
     manifest: manifestFor(manifest, workload.name, ordinal !== undefined, verifiableTypes),
     notAfterMs: BigInt(notAfterMs),
     transitKeys: releasedTransitKeys(cluster.state.machine, workload),
-    trust: trustOf(context, cluster, workload.name, meshVersion),
+    trust: trustOf(context, cluster, workload.name, meshVersion, asker),
   };
 }
 

@@ -6,6 +6,7 @@
 import { verify, X509Certificate } from 'node:crypto';
 import { parseCrlHead, readRevokedSerials, type CrlHead } from '@witan/attestation';
 import { workloadIdentityOf } from '@witan/keys';
+import { generationOfSerial } from '@witan/manifest';
 
 /** A peer's own certificate and its issuer's. */
 export interface Chain {
@@ -33,6 +34,11 @@ export interface TrustAnchors {
   readonly spiffeId: string;
   readonly rootsPem: string;
   readonly crlPems: readonly string[];
+  /**
+   * By workload: its certificates of earlier generations are revoked. A CRL forgets a certificate
+   * once it has expired, but the host can set the clock back.
+   */
+  readonly validFrom?: ReadonlyMap<string, number>;
 }
 
 /** The DER of each block in a PEM text. */
@@ -56,10 +62,12 @@ export class PeerVerifier {
   readonly #idPrefix: string;
   readonly #roots: readonly X509Certificate[];
   readonly #crls: readonly CrlHead[];
+  readonly #validFrom: TrustAnchors['validFrom'];
   /** By fingerprint. Only CAs of this cluster get an entry, which bounds the size. */
   readonly #revoked = new Map<string, ReadonlySet<string> | undefined>();
 
-  constructor({ spiffeId, rootsPem, crlPems }: TrustAnchors) {
+  constructor({ spiffeId, rootsPem, crlPems, validFrom }: TrustAnchors) {
+    this.#validFrom = validFrom;
     this.#idPrefix = `spiffe://${new URL(spiffeId).host}/workload/`;
     this.#roots = pemBlocks(rootsPem).map((der) => new X509Certificate(der));
     this.#crls = crlPems.flatMap(pemBlocks).map((der) => parseCrlHead(der));
@@ -84,7 +92,11 @@ export class PeerVerifier {
       return { kind: 'revoked', peer, detail: 'the certificate has expired or is not valid yet' };
     }
     const [byRoot, byMeshCa] = [this.#revokedBy(root), this.#revokedBy(meshCa)];
-    if (byRoot?.has(serialOf(meshCa)) === true || byMeshCa?.has(serialOf(leaf)) === true) {
+    const isRevoked =
+      generationOfSerial(serialOf(leaf)) < (this.#validFrom?.get(peer.workload) ?? 0) ||
+      byRoot?.has(serialOf(meshCa)) === true ||
+      byMeshCa?.has(serialOf(leaf)) === true;
+    if (isRevoked) {
       return { kind: 'revoked', peer, detail: 'the certificate is revoked' };
     }
     if (byRoot === undefined || byMeshCa === undefined) {

@@ -10,7 +10,8 @@ import type { ConfidentialPod } from '../../objects/pods.ts';
 import { NAMES_MAX, ordinalsOf } from '../../services.ts';
 import type { Injector, PodDraft } from '../injector.ts';
 
-const DEFAULT_LIFETIME_SECONDS = 86_400;
+/** Every run leaves a certificate behind, which the next upgrade puts on the CRL. */
+const CRON_JOB_LIFETIME_SECONDS = 86_400;
 const SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
 
 /** Default: the object's name. */
@@ -28,7 +29,7 @@ export interface CertificateSummary {
   readonly name: string;
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
-  /** Undefined: the manifest's default. */
+  /** Undefined: the cluster's default. */
   readonly certificateLifetimeSeconds: number | undefined;
   /** Undefined unless the pods' ordinals are part of their identity. */
   readonly ordinals: Ordinals | undefined;
@@ -43,13 +44,15 @@ export const certificate: Injector<CertificateSummary> = {
       name,
       ...dnsNamesOf(draft, name),
       ipAddresses: draft.requested(CERTIFICATE_NAMES)?.filter((one) => isIP(one) !== 0) ?? [],
-      certificateLifetimeSeconds: draft.requested(LIFETIME),
+      certificateLifetimeSeconds:
+        draft.requested(LIFETIME) ??
+        (draft.pod.object.kind === 'CronJob' ? CRON_JOB_LIFETIME_SECONDS : undefined),
     };
   },
   manifestFields: ({ dnsNames, ipAddresses, certificateLifetimeSeconds, ordinals }, former) => ({
     dnsNames,
     ipAddresses: ipAddresses.length > 0 ? ipAddresses : (former['ipAddresses'] ?? []),
-    certificateLifetimeSeconds: certificateLifetimeSeconds ?? DEFAULT_LIFETIME_SECONDS,
+    ...(certificateLifetimeSeconds !== undefined && { certificateLifetimeSeconds }),
     ...(ordinals && { ordinals }),
   }),
 };

@@ -16,10 +16,12 @@ import type { StateView } from '../view.ts';
 import { POD_INSTANCE, type PodInstance } from '../tables/volume-table.ts';
 import { refuseInstance } from './use-volume.ts';
 import { REQUEST_KEY, type RequestKey } from '../../encoding/request-key.ts';
+import { addRecord, derivedSerial, expendableRecords } from '../certificates/records.ts';
+import { CERTIFICATES } from '../certificates/table.ts';
 
 /** A certificate that the cluster agreed to issue. */
 export interface IssuedIdentity {
-  /** 16 random bytes chosen by the leader, as 32 hex digits. */
+  /** 32 hex digits; see `workloadSerial`. */
   readonly serial: string;
   readonly workload: string;
   readonly spkiSha256: Sha256Hex;
@@ -72,6 +74,7 @@ export const ISSUED_IDENTITY: Codec<IssuedIdentity> = field.struct<IssuedIdentit
 
 export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued> = {
   tag: 2,
+  section: CERTIFICATES,
   since: () => 0,
   codec: field.checked(
     field.variant<Omit<IssueCertificateCommand, 'initdata'>>('issue-certificate', {
@@ -103,7 +106,8 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
   },
 
   decide(command, { view, issued, index }) {
-    const { serial, workload, generation, notBeforeMs, instance } = command;
+    const { workload, generation, notBeforeMs, instance } = command;
+    const serial = derivedSerial(view, command.spkiSha256) ?? command.serial;
     if (generation !== view.generation) {
       return { kind: 'stale-generation', expected: view.generation, found: generation };
     }
@@ -113,7 +117,11 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
     const refusal = refuseInstance(view, workload, instance);
     if (refusal !== undefined) return refusal;
     if (issued.get(serial) !== undefined) return { kind: 'serial-taken', serial };
-    if (issued.isFullAt(notBeforeMs)) return { kind: 'issued-full', expected: limits.ISSUED_MAX };
+    const isFull = issued.isFullAt(notBeforeMs);
+    const expendable = isFull ? expendableRecords(view, notBeforeMs) : [];
+    if (isFull && expendable.length === 0) {
+      return { kind: 'issued-full', expected: view.certificateLimits.records };
+    }
     const { spkiSha256, evidenceSha256, notAfterMs, servedBy } = command;
     const record = {
       serial,
@@ -128,12 +136,11 @@ export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued
     };
     return {
       result: { kind: 'issued', record },
-      apply({ unrenewed, issued: table, volumes }) {
-        for (const pruned of unrenewed.add(record, table)) volumes.pruneCertificate(pruned.serial);
-        if (instance === undefined) return;
-        volumes.addCertificate({ serial, workload, ...instance, revokedAtMs: undefined });
-      },
-      audit: () => ({ timeMs: command.recorded.timeMs, events: eventsOf(view, command) }),
+      apply: (state) => addRecord(state, view, record, { instance, expendable }),
+      audit: () => ({
+        timeMs: command.recorded.timeMs,
+        events: eventsOf(view, { ...command, serial }),
+      }),
     };
   },
 };

@@ -23,6 +23,8 @@ import {
   type ApprovedCommand,
   type ApprovedCommandType,
 } from './approved-command.ts';
+import { followRotation } from '../certificates/mesh-cas.ts';
+import { CERTIFICATES, CERTIFICATES_SINCE } from '../certificates/table.ts';
 
 export interface RotateCommand extends ApprovedCommand<'rotate', RotationAction> {
   /** DER certificates that the leader created for this step; see `certificateCountOf`. */
@@ -69,7 +71,10 @@ export const ROTATE: Definition = approvedCommand<RotateCommand, Rotated, Rotati
   kind: 'rotate',
   change: ROTATION_CHANGE,
   tag: 4,
-  since: ({ step }) => (step?.target === 'confirm' ? 3 : 1),
+  since: ({ step }) => {
+    if (step?.target === 'mesh-ca-policy') return CERTIFICATES_SINCE;
+    return step?.target === 'confirm' ? 3 : 1;
+  },
   leaderFields: {
     certificates: field.list(
       limits.ROTATION_CERTIFICATES_MAX,
@@ -114,6 +119,7 @@ export const ROTATE: Definition = approvedCommand<RotateCommand, Rotated, Rotati
       apply({ lifecycle, unrenewed, ledger, proposals, sections }) {
         lifecycle.rotated({ record, certificates, seed }, view);
         if (salt !== undefined) addSalt(sections, lifecycle.rotations, salt);
+        followRotation(sections.table(CERTIFICATES), view, record);
         unrenewed.forget();
         if (seed !== undefined) ledger.reshared(seed.shares);
         proposals.drop('rotation');
@@ -143,7 +149,7 @@ function refuseStep(view: StateView, { step, number }: RotationAction): Refused 
   const [path, used, limit] = limitOf(view, step) ?? ['', 0, 1];
   if (used >= limit) return refused('ROTATIONS_FULL', path, limit, used + 1);
   if (number !== taken) return refused('ROTATION_NUMBER_STALE', 'number', taken, number);
-  if (step.target === 'sealing') return undefined;
+  if (step.target === 'sealing' || step.target === 'mesh-ca-policy') return undefined;
   if (step.target === 'confirm') {
     if (step.recovery === view.recoveryHead) return undefined;
     return refused('ROTATION_STEP_REFUSED', 'confirm', view.recoveryHead, step.recovery);
@@ -244,6 +250,7 @@ function versionAfter(view: Pick<StateView, 'manifest' | 'rotations'>, step: Rot
     }
     case 'sealing':
     case 'confirm':
+    case 'mesh-ca-policy':
       return 0;
     case 'seed':
       return rotations.seeds.number + (step.step === 'retire' ? 0 : 1);

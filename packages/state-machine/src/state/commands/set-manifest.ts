@@ -40,13 +40,14 @@ import { GRANTS } from './grant-read.ts';
 import type { StateView } from '../view.ts';
 import { REQUEST_KEY } from '../../encoding/request-key.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
+import { updateCertificates } from '../certificates/update.ts';
 
 /** The first manifest builds on `NO_TRANSITION`. */
 export interface SetManifestCommand
   extends ApprovedCommand<'set-manifest', ManifestAction>, Attached {
   /** DER. Present only with the first manifest. */
   readonly rootCertificate: Uint8Array | undefined;
-  /** DER. The mesh CA of the new generation. */
+  /** DER. A new mesh CA, which is ignored if the active one stays. */
   readonly meshCaCertificate: Uint8Array;
   /** DER SubjectPublicKeyInfo. Present only with the first manifest. */
   readonly historyPublicKey: Uint8Array | undefined;
@@ -129,12 +130,11 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
     return {
       result: { kind: 'manifest-set', generation, transitionHash: next.head },
       apply(state) {
-        const { ledger, lifecycle, issued, unrenewed, proposals, sections } = state;
+        const { ledger, unrenewed, proposals, sections } = state;
         next.revisions.apply(state);
         if (endsGrants && sections.get(GRANTS) !== undefined) sections.set(GRANTS, []);
-        ledger.append(next);
+        updateCertificates(state, context.view, next, (one) => ledger.append(one));
         if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
-        lifecycle.manifestSet(next, context.index, issued.values());
         unrenewed.forget();
         proposals.clear();
         forgetVolumes(state, context.view, timeMs);

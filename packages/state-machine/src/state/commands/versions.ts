@@ -16,6 +16,8 @@ import type { CommandType } from './command-type.ts';
 import { MEMBERS_MAX } from '../../limits.ts';
 import { forgetVolumes } from '../tables/erased-volumes.ts';
 import { refused } from '../refusals.ts';
+import { migrate } from '../certificates/migration.ts';
+import { CERTIFICATES, CERTIFICATES_SINCE } from '../certificates/table.ts';
 
 /** The highest state version that one member supports. */
 export interface MemberVersion {
@@ -135,6 +137,8 @@ export const USE_VERSION: CommandType<UseVersionCommand, VersionInUse> = {
       apply(state) {
         // This replica is a member at this log index, so the leader has checked its version.
         assert(command.version <= state.stateVersion, 'no member has less than the version in use');
+        const certificates = state.sections.table(CERTIFICATES);
+        if (needed >= CERTIFICATES_SINCE && certificates.isEmpty) migrate(view, certificates);
         state.versions.use(command);
         forgetVolumes(state, view, 0);
       },

@@ -28,10 +28,8 @@ export class IssuedTable {
   /** Ring buffer of the latest certificates' start times. `#next` is the write position. */
   readonly #witnesses: number[] = [];
   #next = 0;
-  /** Number of records per workload. */
-  readonly #counts: Map<string, number> = new Map();
   /** The same records by expiry, so that no command scans the table. */
-  readonly #expiries: ExpiryQueue<IssuedIdentity> = new ExpiryQueue((record) => record.notAfterMs);
+  #expiries: ExpiryQueue<IssuedIdentity> = new ExpiryQueue((record) => record.notAfterMs);
   #newestIndex = 0;
 
   constructor(
@@ -59,17 +57,26 @@ export class IssuedTable {
     return this.#records.size >= this.#recordsMax && !this.#hasPrunable(notBeforeMs);
   }
 
-  /**
-   * Returns true if the workload has `recordsMax` records and nothing can be pruned at this time.
-   */
-  isFullFor(workload: string, recordsMax: number, notBeforeMs: number): boolean {
-    return this.#countOf(workload) >= recordsMax && !this.#hasPrunable(notBeforeMs);
+  /** Infinity if the table is empty. */
+  get firstExpiryMs(): number {
+    for (;;) {
+      const first = this.#expiries.peek();
+      if (first === undefined) return Infinity;
+      if (this.#records.get(first.serial) === first) return first.notAfterMs;
+      this.#expiries.take();
+    }
+  }
+
+  /** Removes a record ahead of its expiry. The queue drops it later. */
+  remove(serial: string): void {
+    if (!this.#records.delete(serial) || this.#expiries.size <= 2 * this.size) return;
+    this.#expiries = new ExpiryQueue((record) => record.notAfterMs);
+    for (const record of this.values()) this.#expiries.add(record);
   }
 
   /** Returns true if the earliest expiry, plus the grace period, has passed at this time. */
   #hasPrunable(timeMs: number): boolean {
-    const first = this.#expiries.peek();
-    return first !== undefined && first.notAfterMs < timeMs - limits.ISSUED_GRACE_MS;
+    return this.firstExpiryMs < timeMs - limits.ISSUED_GRACE_MS;
   }
 
   /** Returns the earliest of the recent timestamps, or undefined if there are too few. */
@@ -78,11 +85,17 @@ export class IssuedTable {
     return isEnough ? Math.min(...this.#witnesses) : undefined;
   }
 
-  /** Adds a record. @returns the expired records that were pruned */
-  add(record: IssuedIdentity): readonly IssuedIdentity[] {
+  /**
+   * Adds a record.
+   *
+   * @param witnessedMs replaces the table's own timestamps, which `read` cannot restore once
+   *   `remove` is in use
+   * @returns the expired records that were pruned
+   */
+  add(record: IssuedIdentity, witnessedMs?: number): readonly IssuedIdentity[] {
     assert(!this.#records.has(record.serial), 'a serial is issued once');
     assert(record.index > this.#newestIndex, 'certificates are recorded in the order of the log');
-    const pruned = this.#pruneAt(record.notBeforeMs);
+    const pruned = this.#pruneAt(record.notBeforeMs, witnessedMs);
     assert(this.#records.size < this.#recordsMax, 'the certificate table has room');
     this.#insert(record);
     return pruned;
@@ -94,23 +107,12 @@ export class IssuedTable {
     this.#witnesses[this.#next] = record.notBeforeMs;
     this.#next = (this.#next + 1) % this.#witnessesMax;
     this.#records.set(record.serial, record);
-    this.#count(record.workload, 1);
   }
 
-  #countOf(workload: string): number {
-    return this.#counts.get(workload) ?? 0;
-  }
-
-  #count(workload: string, change: number): void {
-    const count = this.#countOf(workload) + change;
-    if (count === 0) this.#counts.delete(workload);
-    else this.#counts.set(workload, count);
-  }
-
-  #pruneAt(notBeforeMs: number): readonly IssuedIdentity[] {
+  #pruneAt(notBeforeMs: number, givenMs: number | undefined): readonly IssuedIdentity[] {
     // Fast path: most commands prune nothing and can skip the scan of recent timestamps.
     if (!this.#hasPrunable(notBeforeMs)) return [];
-    const witnessedMs = this.#witnessed();
+    const witnessedMs = givenMs ?? this.#witnessed();
     const pruned = witnessedMs === undefined ? [] : this.#prune(Math.min(notBeforeMs, witnessedMs));
     const isFull = this.#records.size >= this.#recordsMax;
     return isFull ? [...pruned, ...this.#prune(notBeforeMs)] : pruned;
@@ -123,7 +125,6 @@ export class IssuedTable {
       const record = this.#expiries.take();
       assert(record !== undefined, 'what can be pruned is there');
       this.#records.delete(record.serial);
-      this.#count(record.workload, -1);
       pruned.push(record);
     }
     return pruned.sort((one, other) => one.index - other.index);

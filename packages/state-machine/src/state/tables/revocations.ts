@@ -37,6 +37,11 @@ export class Revocations {
     return this.#number;
   }
 
+  /** Counts a revocation that is stored elsewhere. */
+  countChange(): void {
+    this.#number += 1;
+  }
+
   values(): Iterable<Revocation> {
     return this.#byWorkload.values();
   }

@@ -210,7 +210,7 @@ export class Rotations implements RotationsView {
     }
   }
 
-  /** Resets the mesh CA's rotation state, because each manifest comes with a new mesh CA. */
+  /** Resets the mesh CA's rotation state, for a manifest that comes with a new mesh CA. */
   manifestSet(): void {
     this.#meshCa = { ...IDLE, newest: this.#meshCa.newest };
   }

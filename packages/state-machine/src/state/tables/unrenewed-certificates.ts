@@ -36,8 +36,8 @@ export class UnrenewedCertificates implements UnrenewedView {
   }
 
   /** Adds a certificate to `table` and updates the cache. @returns the pruned records */
-  add(record: IssuedIdentity, table: IssuedTable): readonly IssuedIdentity[] {
-    const pruned = table.add(record);
+  add(record: IssuedIdentity, table: IssuedTable, witnessedMs?: number): readonly IssuedIdentity[] {
+    const pruned = table.add(record, witnessedMs);
     if (this.#left?.changed(record, pruned) === false) this.#left = undefined;
     return pruned;
   }

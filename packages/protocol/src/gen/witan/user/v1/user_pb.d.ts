@@ -299,6 +299,20 @@ export declare type GetDeploymentResponse = Message<"witan.user.v1.GetDeployment
    * @generated from field: bool unconfirmed = 20;
    */
   unconfirmed: boolean;
+
+  /**
+   * `stable` or `per-update`: the kind of the next mesh CA. Empty before 0.4.0.
+   *
+   * @generated from field: string mesh_ca_policy = 21;
+   */
+  meshCaPolicy: string;
+
+  /**
+   * Whether the active mesh CA may sign under several manifests.
+   *
+   * @generated from field: bool mesh_ca_is_stable = 22;
+   */
+  meshCaIsStable: boolean;
 };
 
 /**

@@ -92,6 +92,13 @@ export declare type IssueCredentialsRequest = Message<"witan.workload.v1.IssueCr
    * @generated from field: witan.workload.v1.GpuProof gpus = 30;
    */
   gpus?: GpuProof | undefined;
+
+  /**
+   * What the response may leave out.
+   *
+   * @generated from field: witan.workload.v1.KnownTrust known = 17;
+   */
+  known?: KnownTrust | undefined;
 };
 
 /**
@@ -290,7 +297,8 @@ export declare type Trust = Message<"witan.workload.v1.Trust"> & {
 
   /**
    * Grows whenever the workload should ask for credentials again: with each manifest and with each
-   * step of a rotation.
+   * step of a rotation. Under a stable mesh CA, a caller without a `mesh_version` gets a number
+   * that only differs, and only when its own credentials do.
    *
    * @generated from field: uint64 version = 6;
    */
@@ -339,6 +347,41 @@ export declare type Trust = Message<"witan.workload.v1.Trust"> & {
    * @generated from field: uint64 oldest_generation = 17;
    */
   oldestGeneration: bigint;
+
+  /**
+   * Identifies the CRLs. If it is the one in the request, they are left out.
+   *
+   * @generated from field: string lists_tag = 18;
+   */
+  listsTag: string;
+
+  /**
+   * Replaces `revocation_lists` if the replica knows the caller's CRLs.
+   *
+   * @generated from field: repeated witan.workload.v1.ListPatch list_patches = 19;
+   */
+  listPatches: ListPatch[];
+
+  /**
+   * With `list_patches`: SHA-256 of the concatenated results.
+   *
+   * @generated from field: bytes lists_sha256 = 20;
+   */
+  listsSha256: Uint8Array;
+
+  /**
+   * For workloads in `mesh`: their certificates of earlier generations are revoked.
+   *
+   * @generated from field: map<string, uint64> valid_from = 21;
+   */
+  validFrom: { [key: string]: bigint };
+
+  /**
+   * Identifies `mesh` and `valid_from`. If it is the one in the request, both are left out.
+   *
+   * @generated from field: string mesh_tag = 22;
+   */
+  meshTag: string;
 };
 
 /**
@@ -346,6 +389,94 @@ export declare type Trust = Message<"witan.workload.v1.Trust"> & {
  * Use `create(TrustSchema)` to create a new message.
  */
 export declare const TrustSchema: GenMessage<Trust>;
+
+/**
+ * Builds one CRL from the concatenated `revokedCertificates` contents of the caller's CRLs.
+ *
+ * @generated from message witan.workload.v1.ListPatch
+ */
+export declare type ListPatch = Message<"witan.workload.v1.ListPatch"> & {
+  /**
+   * In order.
+   *
+   * @generated from field: repeated witan.workload.v1.ListPatch.Part parts = 1;
+   */
+  parts: ListPatch_Part[];
+};
+
+/**
+ * Describes the message witan.workload.v1.ListPatch.
+ * Use `create(ListPatchSchema)` to create a new message.
+ */
+export declare const ListPatchSchema: GenMessage<ListPatch>;
+
+/**
+ * New bytes, followed by a range of those contents.
+ *
+ * @generated from message witan.workload.v1.ListPatch.Part
+ */
+export declare type ListPatch_Part = Message<"witan.workload.v1.ListPatch.Part"> & {
+  /**
+   * The new bytes.
+   *
+   * @generated from field: bytes literal = 1;
+   */
+  literal: Uint8Array;
+
+  /**
+   * Start of the range.
+   *
+   * @generated from field: uint32 offset = 2;
+   */
+  offset: number;
+
+  /**
+   * Length of the range, which may be 0.
+   *
+   * @generated from field: uint32 length = 3;
+   */
+  length: number;
+};
+
+/**
+ * Describes the message witan.workload.v1.ListPatch.Part.
+ * Use `create(ListPatch_PartSchema)` to create a new message.
+ */
+export declare const ListPatch_PartSchema: GenMessage<ListPatch_Part>;
+
+/**
+ * The parts of a trust bundle that the caller has. Since 0.4.0.
+ *
+ * @generated from message witan.workload.v1.KnownTrust
+ */
+export declare type KnownTrust = Message<"witan.workload.v1.KnownTrust"> & {
+  /**
+   * A `Trust.lists_tag`.
+   *
+   * @generated from field: string lists_tag = 1;
+   */
+  listsTag: string;
+
+  /**
+   * A `Trust.mesh_tag`.
+   *
+   * @generated from field: string mesh_tag = 2;
+   */
+  meshTag: string;
+
+  /**
+   * SHA-256 of the pinned root certificate. If that is the active one, `root_links` is left out.
+   *
+   * @generated from field: bytes root_sha256 = 3;
+   */
+  rootSha256: Uint8Array;
+};
+
+/**
+ * Describes the message witan.workload.v1.KnownTrust.
+ * Use `create(KnownTrustSchema)` to create a new message.
+ */
+export declare const KnownTrustSchema: GenMessage<KnownTrust>;
 
 /**
  * Selects the workload, and optionally waits for a change.
@@ -388,6 +519,13 @@ export declare type GetTrustRequest = Message<"witan.workload.v1.GetTrustRequest
    * @generated from field: bool ignores_unknown_fields = 5;
    */
   ignoresUnknownFields: boolean;
+
+  /**
+   * What the response may leave out.
+   *
+   * @generated from field: witan.workload.v1.KnownTrust known = 17;
+   */
+  known?: KnownTrust | undefined;
 };
 
 /**

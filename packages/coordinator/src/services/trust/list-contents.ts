@@ -1,0 +1,97 @@
+/** Decides which mesh CAs get a CRL, and what each one lists. */
+import { fromHex, type UnixMillis } from '@witan/core';
+import type { RevokedCertificate } from '@witan/keys';
+import {
+  mergedInto,
+  type CertificatesView,
+  type IssuedIdentity,
+  type MeshCa,
+  type StateView,
+} from '@witan/state-machine';
+
+/** Size of one CRL entry: a 16-byte serial number, a time, and DER overhead. */
+const ENTRY_BYTES = 37;
+/** Size of an empty CRL. */
+export const LIST_BYTES: number = 400;
+/** Expired entries leave together, so that the lists change rarely, and alike on all replicas. */
+const EXPIRY_STEP_MS = 3_600_000;
+/** Pods may not have loaded the successors of these latest CAs' certificates yet. */
+const RECENT_CAS = 8;
+/** A list with more than this part of the budget does not displace smaller ones. */
+const LARGE_SHARE = 1 / 16;
+
+/** A revoked certificate. */
+export interface RevokedIdentity extends IssuedIdentity {
+  /** The leader's clock at the revocation. */
+  readonly revokedAt: UnixMillis;
+}
+
+/** A mesh CA whose certificates may still be in use. */
+export interface Issuer {
+  readonly ca: MeshCa;
+  /** Whether it is the active or the next CA. */
+  readonly isCurrent: boolean;
+  readonly entries: { readonly serial: string; readonly revokedAt: UnixMillis }[];
+  /** The latest expiry of an unrevoked certificate that has a record of its own. */
+  neededUntilMs: number;
+}
+
+export function revokedByIssuer(
+  view: StateView,
+  table: CertificatesView,
+  nowMs: number,
+): { readonly issuers: readonly Issuer[]; readonly revoked: readonly RevokedIdentity[] } {
+  const { cas, prepared } = table;
+  const issuers = [...cas, ...(prepared ? [prepared] : [])].map((ca, at): Issuer => {
+    const neededUntilMs = at >= cas.length - RECENT_CAS ? Number.MAX_SAFE_INTEGER : 0;
+    return { ca, isCurrent: at >= cas.length - 1, entries: [], neededUntilMs };
+  });
+  // One replica's clock is not enough to take an entry off a list (I5).
+  const loggedMs = cas.reduce((latest, ca) => Math.max(latest, ca.lastNotBeforeMs), 0);
+  const cutMs = Math.floor(Math.min(nowMs, loggedMs) / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
+  const revoked: RevokedIdentity[] = [];
+  for (const record of view.issued()) {
+    const issuer = issuers[table.issuerOf(record)];
+    if (issuer === undefined || record.notAfterMs < cutMs) continue;
+    const revokedAt = view.revocationOf(record)?.timeMs ?? table.lostNames.get(record.serial);
+    if (revokedAt === undefined) {
+      issuer.neededUntilMs = Math.max(issuer.neededUntilMs, record.notAfterMs);
+      continue;
+    }
+    if (record.notAfterMs > nowMs) revoked.push({ ...record, revokedAt });
+    issuer.entries.push({ serial: record.serial, revokedAt });
+    for (const { issuer: at, serial, notAfterMs } of mergedInto(table, record)) {
+      if (notAfterMs >= cutMs) issuers[at]?.entries.push({ serial, revokedAt });
+    }
+  }
+  const inUse = issuers.filter(({ ca, isCurrent }) => isCurrent || ca.lastNotAfterMs > nowMs);
+  return { issuers: inUse, revoked };
+}
+
+/** In the order of revocation, so that an update changes a list in few places. */
+export function entriesOf({ entries }: Issuer): readonly RevokedCertificate[] {
+  return entries
+    .toSorted((one, other) => one.revokedAt - other.revokedAt)
+    .map(({ serial, revokedAt }) => ({ serial: fromHex(serial), revokedAt }));
+}
+
+/** Prefers the current CAs, then those that are needed longest, and takes large lists last. */
+export function withinBudget(issuers: readonly Issuer[], bytesMax: number): readonly Issuer[] {
+  const sizeOf = ({ entries }: Issuer): number => LIST_BYTES + entries.length * ENTRY_BYTES;
+  const excessOf = (issuer: Issuer): number => Math.max(0, sizeOf(issuer) - bytesMax * LARGE_SHARE);
+  const ranked = issuers.toSorted(
+    (one, other) =>
+      Number(other.isCurrent) - Number(one.isCurrent) ||
+      excessOf(one) - excessOf(other) ||
+      other.neededUntilMs - one.neededUntilMs ||
+      other.ca.sinceIndex - one.ca.sinceIndex,
+  );
+  let left = bytesMax;
+  const kept = new Set<Issuer>();
+  for (const issuer of ranked) {
+    if (issuer.ca.records === 'distrusted' || sizeOf(issuer) > left) continue;
+    left -= sizeOf(issuer);
+    kept.add(issuer);
+  }
+  return issuers.filter((issuer) => kept.has(issuer));
+}
