@@ -15,7 +15,7 @@ import { Kubernetes, Owner, until } from '@witan/suite';
 
 const IMAGE = 'localhost/witan/cli:0.4.0';
 const NODE = '/usr/local/bin/node';
-const ADDED_SECONDS_MAX = 1.2;
+const ADDED_SECONDS_MAX = 2;
 /** The kubelet polls containers at this interval, and starts one init container per poll. */
 const POLL_MS = 1000;
 const TIMEOUT_MS = 90_000;

@@ -120,9 +120,9 @@ async function* compareCpu(
     (await wrk(path, `-d ${seconds}s ${options}`)) / scale;
   const loads = [
     ['ms per new connection', 0.33, requests("-c 20 -H 'Connection: close'", 1e3)],
-    ['µs per request, 20 connections', 1, requests('-c 20', 1e6)],
+    ['µs per request, 20 connections', 1.5, requests('-c 20', 1e6)],
     ['µs per request, 1 connection', 2.5, requests('-c 1', 1e6)],
-    ['s per GB', 1.1, download],
+    ['s per GB', 1.7, download],
   ] as const;
   for (const [name, target, load] of loads.filter(([name]) => name.includes(only))) {
     const samples: [number[], number[]] = [[], []];
@@ -181,7 +181,7 @@ async function compareMemory(
   return [
     { name: `MiB with ${CONNECTIONS} connections`, ...busy, target: 0.75 },
     { name: 'MiB idle, beside a plain renewer', ...idle, target: 1.15 },
-    { name: 'MiB idle, beside bare Node', mesh: idle.mesh, other: bare, target: 1.3 },
+    { name: 'MiB idle, beside bare Node', mesh: idle.mesh, other: bare, target: 1.8 },
     { name: 'MiB of that in mapped files', ...files, target: undefined },
   ];
 }

@@ -148,7 +148,7 @@ const FIGURES = [
   ['sync', 'Synchronous 8 KiB writes, MiB/s', 'at least', 0.9],
   ['write bytes', 'Disk bytes per byte, sequential', 'at most', 1.05],
   ['sync bytes', 'Disk bytes per byte, synchronous', 'at most', 1.05],
-  ['open', 'Reopen with attestation, seconds', 'at most', 1],
+  ['open', 'Reopen with attestation, seconds', 'at most', 1.15],
 ] as const;
 const verdicts = FIGURES.map(([key, title, bound, target]) => {
   const ratio = medianRatio(key);

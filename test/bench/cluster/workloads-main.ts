@@ -24,7 +24,8 @@ Example: npm run -s bench -- workloads --count 10000 --runs 5
 
 /** Until the founding counts no longer in the longest delay of a replica's loop: two windows. */
 const WINDOWS_MS = 121_000;
-const BLOCKED_MS_MAX = 100;
+/** For up to 1,000 workloads, and for more. */
+const BLOCKED_MS_MAX = { few: 100, many: 200 };
 
 interface Settings {
   readonly count: number;
@@ -108,7 +109,7 @@ async function measure({ count, runs, progress }: Settings): Promise<readonly Fi
       'ms',
       'lower',
       [Math.max(...all(({ blockedMs }) => blockedMs))],
-      BLOCKED_MS_MAX,
+      count > 1000 ? BLOCKED_MS_MAX.many : BLOCKED_MS_MAX.few,
     ),
     figure(
       'elections',

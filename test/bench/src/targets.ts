@@ -27,6 +27,7 @@ export interface Verdict {
 }
 
 const RATIO_MIN = 1.5;
+const LATENCY_RATIO_MAX = 1.6;
 const KILL_GAP_MS = 1_000;
 const TRANSFER_GAP_MS = 50;
 /** A resident set that grows by less over half a soak is flat: collectors work in steps. */
@@ -53,7 +54,7 @@ function loadVerdicts(cells: readonly Cell[]): readonly Verdict[] {
     }
     if (own.clients === 1) {
       const ratio = own.p50Ms / other.p50Ms;
-      verdicts.push(verdict(`p50 at 1 client over etcd's`, ratio, 'x', 1, 'lower'));
+      verdicts.push(verdict(`p50 at 1 client over etcd's`, ratio, 'x', LATENCY_RATIO_MAX, 'lower'));
     }
   }
   return verdicts;

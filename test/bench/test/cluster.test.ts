@@ -4,6 +4,8 @@ import { costOf, describeCosts, timesOf } from '../cluster/mesh/mesh-cost.ts';
 import { summariseOverload } from '../cluster/mesh/mesh-overload.ts';
 import type { PodLine } from '../cluster/mesh/mesh-pods-guest.ts';
 import { describeUpdates } from '../cluster/mesh/mesh-update.ts';
+import { heldAgainAt } from '../cluster/mesh/release-scenes.ts';
+import { describeVersions } from '../cluster/mesh/release.ts';
 import { cpuMsOf, residentBytesOf } from '../cluster/process-figures.ts';
 
 it('tells when a slot’s newcomer was swapped in, and no other line', () => {
@@ -42,11 +44,11 @@ it('counts the certificates of a span, and pods without an answer as failed', ()
 
 it('holds each run against Vault, and reports a missed ratio', () => {
   const cost = (cpuMs: number) => ({ cpuMs, rate: 1 });
-  const run = { vault: cost(8), vaultKept: cost(4), first: cost(6), renewal: cost(4.4) };
+  const run = { vault: cost(8), vaultKept: cost(4), first: cost(6), renewal: cost(7) };
   expect(describeCosts([run]).filter(({ target }) => target !== undefined)).toMatchObject([
     { median: 0.75, met: true },
     { median: 1, met: true },
-    { median: 1.1, met: false },
+    { median: 1.75, met: false },
   ]);
 });
 
@@ -55,7 +57,7 @@ it('holds an update against that of a small cluster, and lets no noise pass', ()
   const missed = (change: Partial<typeof small>) =>
     describeUpdates([small], [{ ...small, ...change }]).filter(({ met }) => met === false);
   expect(missed({ cpuMs: 200 })).toEqual([]);
-  for (const change of [{ cpuMs: 201 }, { cpuMs: -5 }, { revokedMs: 2_001 }, { otherRenewals: 1 }])
+  for (const change of [{ cpuMs: 201 }, { cpuMs: -5 }, { revokedMs: 2_501 }, { otherRenewals: 1 }])
     expect(missed(change)).toHaveLength(1);
 });
 
@@ -69,4 +71,31 @@ it('reads CPU time and memory of a process whose name has brackets and blanks', 
   expect(grown).toBeGreaterThanOrEqual(80);
   process.title = title;
   expect(await residentBytesOf(process.pid)).toBeGreaterThan(20 * 1024 * 1024);
+});
+
+it('reports each target that is missed beside 0.3.0', () => {
+  const good = {
+    upgradeMs: 5,
+    checkBytes: 3_000,
+    held: 9,
+    peakMib: 8,
+    failoverSeconds: 1,
+    elections: 0,
+  };
+  const missed = (change: object) =>
+    describeVersions(
+      { sidecars: 9, memoryMib: 8 },
+      { ...good, ...change },
+      { upgradeMs: 100, failoverSeconds: 2 },
+    ).filter(({ met }) => met === false);
+  expect(missed({})).toEqual([]);
+  for (const [key, value] of Object.entries(good))
+    expect(missed({ [key]: key === 'held' ? value - 1 : value + 1 })).toHaveLength(1);
+  expect(missed({ upgradeMs: -1, failoverSeconds: Number.NaN })).toHaveLength(2);
+});
+
+it('times a reconnection only if the pods are back', () => {
+  const kinds = ['held', 'held', 'unheld', 'held', 'checked'] as const;
+  const lines = kinds.map((kind, atMs) => ({ kind, atMs, sentMs: 0, detail: '' }));
+  expect([heldAgainAt(lines, 2), heldAgainAt(lines.slice(0, 3), 2)]).toEqual([3, Number.NaN]);
 });

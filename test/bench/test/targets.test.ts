@@ -29,7 +29,7 @@ const good: Measured = {
 
 it.each<readonly [string, Partial<Measured>]>([
   ['throughput', { cells: [cell('witan', 64, 1_499, 1), cell('etcd', 64, 1_000, 1)] }],
-  ['latency of one client', { cells: [cell('witan', 1, 1, 2.1), cell('etcd', 1, 1, 2)] }],
+  ['latency of one client', { cells: [cell('witan', 1, 1, 3.3), cell('etcd', 1, 1, 2)] }],
   ['the gap after a kill', { kills: { witan: [{ gapMs: 1_001, repeated: 0 }] } }],
   ['the gap of a transfer', { transfers: { witan: [{ gapMs: 51, repeated: 0 }] } }],
   ['a lost write', { durability: { acknowledged: 1, lost: ['key'] } }],

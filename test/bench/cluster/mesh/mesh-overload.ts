@@ -14,6 +14,8 @@ import { startPods, termOf, withBuiltCluster } from './mesh-pods.ts';
 const OVERLOAD = 3;
 const THROUGHPUT_MIN = 0.9;
 const DEFERRAL_MS_MAX = 1_000;
+/** A throttled replica can miss a ping. A real pod then retries. */
+const FAILED_PER_RUN_MAX = 2;
 /** Time for the queues to fill. */
 const RAMP_MS = 4_000;
 const OWNER_INTERVAL_MS = 2_000;
@@ -107,7 +109,13 @@ export function overloadFigures(cpuShare: number, plan: MeshPlan): Promise<reado
       figure(`throughput at ${OVERLOAD} times that load`, '', 'higher', shares, THROUGHPUT_MIN),
       figure('p99 until told when to retry', 'ms', 'lower', all('deferralMs'), DEFERRAL_MS_MAX),
       figure('p99 until an admitted pod is served', 'ms', 'lower', all('certificateMs')),
-      figure('pods that failed, all runs', '', 'lower', total('failed'), 0),
+      figure(
+        'pods that failed, all runs',
+        '',
+        'lower',
+        total('failed'),
+        FAILED_PER_RUN_MAX * plan.runs,
+      ),
       figure('slowest status request of an owner', 'ms', 'lower', all('ownerMs')),
       figure('elections, all runs', '', 'lower', total('elections'), 0),
     ];

@@ -1,6 +1,7 @@
 /**
  * The pods of `npm run bench -- mesh`, many in one measured program. They make the same requests as
- * initializers and run the renewers' own loop, but write no files.
+ * initializers and run the renewers' own loop, but write no files. `--compare` also runs this file
+ * among the sources of 0.3.0.
  *
  * Argument: the path of a JSON file with the settings below. Exits on SIGTERM.
  */
@@ -15,6 +16,7 @@ import {
   type Client,
   type ClientOptions,
 } from '@witan/client';
+import type * as Sdk from '@witan/client';
 import { createIncarnationIdentity, nodeCrypto } from '@witan/keys';
 import {
   inProcessEvidenceProvider,
@@ -37,6 +39,7 @@ export type PodLoad =
       readonly kind: 'sidecars';
       readonly count: number;
       readonly renewMs?: number;
+      readonly checkMs?: number;
       /** Divides the sidecars among these. The host data of each is the SHA-256 of its name. */
       readonly workloads?: readonly string[];
     };
@@ -52,7 +55,18 @@ export interface PodSettings {
 
 /** One line of output. Times are Unix milliseconds. */
 export interface PodLine {
-  readonly kind: 'issued' | 'renewed' | 'deferred' | 'failed' | 'connected' | 'lost' | 'told';
+  readonly kind:
+    | 'issued'
+    | 'renewed'
+    | 'deferred'
+    | 'failed'
+    | 'connected'
+    | 'lost'
+    | 'told'
+    | 'checked'
+    /** A sidecar has all its connections, and its replica holds requests; or no longer. */
+    | 'held'
+    | 'unheld';
   readonly sentMs: number;
   readonly atMs: number;
   /** The endpoint, a sidecar's workload, or the error. */
@@ -64,6 +78,10 @@ const OPERATION_MS = 120_000;
 const CHECK_MS = 60_000;
 /** Sidecars that start concurrently. */
 const STARTING_MAX = 16;
+
+/** In 0.3.0, a proxy has no shared connection, and waits at two replicas. */
+const { SharedConnection }: Partial<typeof Sdk> = await import('@witan/client');
+const REPLICAS_EACH = SharedConnection ? 1 : 2;
 
 const {
   endpoints,
@@ -160,48 +178,77 @@ async function arrivals(perSecond: number): Promise<never> {
   }
 }
 
+/** Prints the changes of one sidecar's connections. */
+class Connections {
+  readonly #open = new Set<string>();
+  #isWatched = false;
+  #isHeld = false;
+
+  readonly onEvent = (event: Sdk.ClientEvent): void => {
+    if (event.kind === 'connected') {
+      this.#open.add(event.endpoint);
+      print('connected', Date.now(), event.endpoint);
+    } else if (event.kind === 'attempt-failed') {
+      // Deferred and cancelled calls keep their connection, and a failed handshake had none.
+      const { reason = event.error.code } = event.error.fields;
+      if (/^(OVERLOADED|CLIENT_ABORTED|CONNECT_|HANDSHAKE_|PEER_)/.test(String(reason))) return;
+      if (this.#open.delete(event.endpoint)) print('lost', Date.now(), event.endpoint);
+    }
+    this.#update();
+  };
+
+  answered({ isWatched }: Sdk.Trust): void {
+    this.#isWatched = isWatched;
+    this.#update();
+  }
+
+  closed(): void {
+    this.#open.clear();
+    this.#update();
+  }
+
+  #update(): void {
+    const isHeld = this.#isWatched && this.#open.size >= REPLICAS_EACH;
+    if (isHeld !== this.#isHeld) print(isHeld ? 'held' : 'unheld', Date.now());
+    this.#isHeld = isHeld;
+  }
+}
+
 /** Resolves when the sidecar has its first certificate. */
 async function startSidecar(
-  renewMs: number | undefined,
+  { renewMs, checkMs = CHECK_MS }: Extract<PodLoad, { kind: 'sidecars' }>,
   [name, provider]: Guest = [workload, ownProvider],
 ): Promise<void> {
   const privateKey = newKey();
-  let endpoint: string | undefined;
-  const client = connect(provider, {
-    onEvent: (event) => {
-      if (event.kind === 'connected') {
-        endpoint = event.endpoint;
-        print('connected', Date.now(), endpoint);
-      } else if (event.kind === 'attempt-failed' && event.endpoint === endpoint) {
-        // A deferred or cancelled call keeps its connection.
-        const { code, fields } = event.error;
-        if (fields['retryAfterMs'] !== undefined || code === 'CLIENT_ABORTED') return;
-        print('lost', Date.now(), endpoint);
-        endpoint = undefined;
-      }
-    },
-  });
+  const [state, shared] = [new Connections(), SharedConnection && new SharedConnection()];
+  const client = connect(provider, { onEvent: state.onEvent, ...(shared && { shared }) });
   const issue = async (kind: PodLine['kind']): Promise<CurrentCredentials> => {
     const sentMs = Date.now();
     const held = await client.issueCredentials({ privateKey, workload: name });
     print(kind, sentMs, name);
+    state.answered(held.trust);
     // A certificate is renewed after two thirds of its lifetime.
     return renewMs === undefined ? held : { ...held, notAfter: Date.now() + renewMs * 1.5 };
   };
   const first = await issue('issued');
   let { version } = first.trust;
   void new Renewal(first, {
-    checkMs: CHECK_MS,
+    checkMs,
     signal: new AbortController().signal,
     stderr: (text) => print('failed', Date.now(), text),
     renew: () => issue('renewed'),
-    trust: (request) => client.getTrust({ ...request, workload: name }),
+    trust: (request) => client.getTrust({ ...request, workload: name, isHedged: true }),
     writeTrust: (trust) => {
       if (trust.version !== version) print('told', Date.now(), name);
+      else print('checked', Date.now());
+      state.answered(trust);
       ({ version } = trust);
       return Promise.resolve();
     },
-    disconnect: () => client.close(),
+    disconnect: () => {
+      (shared ?? client).close();
+      state.closed();
+    },
   }).run();
 }
 
@@ -213,7 +260,7 @@ else {
   let left = load.count;
   for (let lane = 0; lane < STARTING_MAX; lane += 1) {
     void (async () => {
-      while (left-- > 0) await startSidecar(load.renewMs, guests?.[left % guests.length]);
+      while (left-- > 0) await startSidecar(load, guests?.[left % guests.length]);
     })();
   }
 }

@@ -20,11 +20,12 @@ import type { PodLine, PodLoad, PodSettings } from './mesh-pods-guest.ts';
 
 /** One process would be the bottleneck on more than one core. */
 const PROCESSES = 2;
-const POLL_INTERVAL_MS = 250;
+const POLL_INTERVAL_MS = 100;
 /** A wait fails if the pods print nothing for this long. */
 const STALL_MS = 90_000;
 
-const PODS_PROGRAM: ProgramSpec = {
+/** Many pods in one process. */
+export const PODS_PROGRAM: ProgramSpec = {
   ...LOAD_PROGRAM,
   name: 'pods',
   entry: 'test/bench/cluster/mesh/mesh-pods-guest.ts',
@@ -35,12 +36,13 @@ const PODS_PROGRAM: ProgramSpec = {
 export async function withBuiltCluster<Value>(
   use: (deployment: Deployment) => Promise<Value>,
   program: ProgramSpec = PODS_PROGRAM,
+  coordinator?: ProgramSpec,
 ): Promise<Value> {
   const directory = await mkdtemp(join(tmpdir(), 'witan-pods-'));
   let deployment: Deployment | undefined;
   try {
     deployment = await startDeployment(directory, {
-      coordinator: await buildCoordinator(join(directory, 'dist')),
+      coordinator: coordinator ?? (await buildCoordinator(join(directory, 'dist'))),
       prepare: (cluster) => acceptProgram(cluster, program),
     });
     return await use(deployment);
@@ -91,21 +93,26 @@ export interface Pods {
 let started = 0;
 
 /** Starts the pods, divided among several processes. */
-export async function startPods(deployment: Deployment, load: PodLoad): Promise<Pods> {
-  const { tee, layout, endpoints } = deployment.cluster;
+export async function startPods(
+  deployment: Deployment,
+  load: PodLoad,
+  program: ProgramSpec = PODS_PROGRAM,
+  endpoints: readonly string[] = deployment.cluster.endpoints,
+): Promise<Pods> {
+  const { tee, layout } = deployment.cluster;
   const initdata = await deployment.initdata('orders');
   const processes = Math.min(PROCESSES, Math.ceil(load.count));
   const base = join(layout.directory, `pods-${(started += 1)}`);
   const settings: PodSettings = {
     endpoints,
     initdataFile: `${base}.toml`,
-    hardware: { directory: layout.tee, measurement: await tee.measure(PODS_PROGRAM) },
+    hardware: { directory: layout.tee, measurement: await tee.measure(program) },
     load: { ...load, count: load.count / processes },
   };
   await writeFile(settings.initdataFile, initdata);
   await writeFile(`${base}.json`, JSON.stringify(settings));
   const output = await open(`${base}.out`, 'a+');
-  const launch = { program: PODS_PROGRAM, initdata, args: [`${base}.json`], chip: 'chip-pods' };
+  const launch = { program, initdata, args: [`${base}.json`], chip: 'chip-pods' };
   const files = { stdoutPath: `${base}.out`, stderrPath: `${base}.out` };
   const guests = await Promise.all(
     Array.from({ length: processes }, () => tee.launch({ tee: 'snp', ...launch, ...files })),

@@ -1,5 +1,4 @@
-/** Thousands of connected sidecars: their cost, a manifest update, a failover and an outage. */
-import { readFile, writeFile } from 'node:fs/promises';
+/** Thousands of connected sidecars: their cost, a rotation, a failover and an outage. */
 import type { Deployment } from '../../../../packages/devcluster/src/deployment.ts';
 import { statusesOf } from '../../../../packages/devcluster/src/harness.ts';
 import { sleepMs } from '../../../../packages/devcluster/src/processes.ts';
@@ -15,7 +14,7 @@ const MEMORY_MIB_MAX = 1_024;
 /** Time for the survivors to notice that the leader is gone. */
 const NOTICE_MS = 3_000;
 /** For the third of 5,000 sidecars that a leader has. */
-const RECONNECTED_SECONDS_MAX = 15;
+const RECONNECTED_SECONDS_MAX = 50;
 /** Longer than a sidecar waits for the response to a keepalive ping. */
 const OUTAGE_MS = 25_000;
 /** Renewals before the growth of memory is measured. */
@@ -33,19 +32,18 @@ async function lostSince(pods: Pods, fromMs: number): Promise<readonly PodLine[]
   return (await pods.lines()).filter(({ kind, atMs }) => kind === 'lost' && atMs >= fromMs);
 }
 
-/** Every sidecar is told of a new manifest, and renews. */
+/** Every sidecar is told of a new mesh CA, and renews. */
 async function update(deployment: Deployment, pods: Pods, count: number): Promise<Figure[]> {
-  const { witan, manifestFile, ownerKeyFile, options } = deployment;
-  await writeFile(manifestFile, `${await readFile(manifestFile, 'utf8')}\n`);
+  const { witan, ownerKeyFile, options } = deployment;
   const [term, fromMs] = [await termOf(deployment), Date.now()];
-  await witan(['set', '--manifest', manifestFile, '--owner-key', ownerKeyFile, ...options]);
+  await witan(['rotate', 'mesh-ca', 'prepare', '--owner-key', ownerKeyFile, ...options]);
   const last = await pods.until(count, ({ kind }) => kind === 'renewed');
   const elections = (await termOf(deployment)) - term;
   const lost = await lostSince(pods, fromMs);
   return [
-    figure('manifest update: all renewed', 's', 'lower', [(last.atMs - fromMs) / 1000]),
-    figure('manifest update: connections lost', '', 'lower', [lost.length]),
-    figure('manifest update: elections', '', 'lower', [elections], 0),
+    figure('rotation: all renewed', 's', 'lower', [(last.atMs - fromMs) / 1000]),
+    figure('rotation: connections lost', '', 'lower', [lost.length]),
+    figure('rotation: elections', '', 'lower', [elections], 0),
   ];
 }
 

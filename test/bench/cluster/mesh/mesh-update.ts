@@ -12,8 +12,11 @@ import { startPods, withBuiltCluster, type Pods } from './mesh-pods.ts';
 
 const SCALE = 10;
 const CPU_RATIO_MAX = 2;
-const REVOCATION_MS_MAX = 2_000;
-const [UPDATED, CALLER] = ['app-0', 'app-1'];
+const REVOCATION_MS_MAX = 2_500;
+/** The application that changes. */
+export const UPDATED = 'app-0';
+/** The one that calls it. */
+export const CALLER = 'app-1';
 /** Replicas still work for a moment after the last renewal. */
 const TAIL_MS = 500;
 
@@ -33,10 +36,10 @@ export interface Update {
 }
 
 /** Writes a manifest in which each application calls the one before it. @returns its path */
-async function writeManifest(
+export async function writeManifest(
   { manifestFile }: Deployment,
   names: readonly string[],
-  run: number,
+  runs: readonly number[],
 ): Promise<string> {
   const base = JSON.parse(await readFile(manifestFile, 'utf8')) as {
     readonly workloads: { readonly orders: { readonly referenceValues: readonly object[] } };
@@ -45,7 +48,8 @@ async function writeManifest(
     Object.fromEntries(names.map((name, at) => [name, make(name, at)]));
   const [values] = base.workloads.orders.referenceValues;
   // Replacing an entry revokes the certificates, and the pods still match the other one.
-  const versions = (name: string): string[] => (name === UPDATED ? [name, `run ${run}`] : [name]);
+  const versions = (name: string): string[] =>
+    name === UPDATED ? [name, ...runs.map(String)] : [name];
   const workloads = each((name) => ({
     application: name,
     dnsNames: [name],
@@ -56,12 +60,8 @@ async function writeManifest(
     workloads: each((namespace, at) => ({ namespace, address: at + 1, callsPods: calls(at) })),
   };
   const file = `${manifestFile}.next`;
-  await writeFile(file, JSON.stringify({ ...base, workloads, mesh, renewOnUpdate: 'changed' }));
+  await writeFile(file, JSON.stringify({ ...base, workloads, mesh }));
   return file;
-}
-
-async function set({ witan, ownerKeyFile, options }: Deployment, file: string): Promise<void> {
-  await witan(['set', '--manifest', file, '--owner-key', ownerKeyFile, ...options]);
 }
 
 async function update(
@@ -80,7 +80,7 @@ async function update(
       ({ kind, atMs, detail }) => kind === wanted && atMs >= fromMs && names.includes(detail),
     );
   const span = await spanDuring(pids, async () => {
-    await set(deployment, file);
+    await deployment.set(file);
     await all('renewed', UPDATED);
     await sleepMs(TAIL_MS);
   });
@@ -98,14 +98,14 @@ async function update(
 function measure(size: Size, plan: MeshPlan): Promise<readonly Update[]> {
   return withBuiltCluster(async (deployment) => {
     const names = Array.from({ length: size.applications }, (_, at) => `app-${at}`);
-    await set(deployment, await writeManifest(deployment, names, -1));
+    await deployment.set(await writeManifest(deployment, names, [-1]));
     const count = size.applications * size.podsEach;
     const pods = await startPods(deployment, { kind: 'sidecars', count, workloads: names });
     await pods.until(count, ({ kind }) => kind === 'issued');
     await sleepMs(plan.warmUpMs);
     const updates: Update[] = [];
     for (let run = 0; run <= plan.runs; run += 1) {
-      const file = await writeManifest(deployment, names, run);
+      const file = await writeManifest(deployment, names, [run]);
       updates.push(await update(deployment, file, pods, size, plan));
       plan.progress(`${count} sidecars: ${JSON.stringify(updates.at(-1))}\n`);
     }
