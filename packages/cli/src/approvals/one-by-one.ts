@@ -74,7 +74,7 @@ export async function collect(
   }
   const signers = await openSigners(context, ownerKey);
   const keys = ownersOf(signers, active, { action, othersFollow: propose });
-  const usual = allowingForSkew(context, secondsOf(propose ? WAITING : AT_ONCE));
+  const usual = propose ? secondsOf(WAITING) : allowingForSkew(context, secondsOf(AT_ONCE));
   const seconds = expiresIn === undefined ? usual : secondsOf(expiresIn);
   const approvals = await approveWith(keys, content, seconds);
   const names = keys.map(({ name }) => name);

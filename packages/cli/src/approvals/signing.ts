@@ -23,7 +23,6 @@ import { readInput, readNormalized, refuseExisting, writeOutput } from '../files
 import { openSigner } from '../owner-keys/signer.ts';
 import { STANDARD_STREAM } from '../stdio/streams.ts';
 import { nearestNames } from '../unknown-name.ts';
-import { allowingForSkew } from '../checks/clocks.ts';
 
 /** Where the signature comes from. */
 export interface SigningOptions {
@@ -111,7 +110,7 @@ async function signHere(
   if (owner === undefined || !mayApprove(owner, active, what)) {
     throw notAnOwner(path, active, what, found);
   }
-  const signature = await signer.sign(headerFor(context, owner, options, what), what.content);
+  const signature = await signer.sign(headerFor(owner, options, what), what.content);
   return { kind: 'signed', owner, approval: { ownerFingerprint: found, signature } };
 }
 
@@ -141,16 +140,8 @@ function notAnOwner(
   return new CliError('CLI_KEY_NOT_AN_OWNER', message, { fields, nearest });
 }
 
-function headerFor(
-  context: CommandContext,
-  owner: Owner,
-  { expiresIn }: SigningOptions,
-  { use, usual }: ToSign,
-): ApprovalHeader {
-  const seconds =
-    expiresIn === undefined
-      ? allowingForSkew(context, secondsOf(usual?.(owner) ?? '7d'))
-      : secondsOf(expiresIn);
+function headerFor(owner: Owner, options: SigningOptions, { use, usual }: ToSign): ApprovalHeader {
+  const seconds = secondsOf(options.expiresIn ?? usual?.(owner) ?? '7d');
   return {
     algorithm: jwsAlgorithmOf(owner.keyKind),
     expiresSeconds: Math.floor(Date.now() / 1000) + seconds,
@@ -165,14 +156,13 @@ export function summaryPathOf(prepared: string): string {
 }
 
 async function prepareAt(
-  context: CommandContext,
+  { printer }: CommandContext,
   path: string,
   owner: Owner,
   options: SigningOptions,
   what: ToSign,
 ): Promise<Signed> {
-  const { printer } = context;
-  const header = headerFor(context, owner, options, what);
+  const header = headerFor(owner, options, what);
   const summaryPath = summaryPathOf(path);
   await refuseExisting([path, summaryPath]);
   const until = new Date(header.expiresSeconds * 1000).toISOString();

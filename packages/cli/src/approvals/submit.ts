@@ -228,7 +228,7 @@ async function signAndSend(
   const others = checkGiven(given, change.content, active, before === undefined);
   const names = [...new Set([...keys, ...others].map(({ name }) => name))];
   const waits = options.propose === true && before && names.length < active.updateThreshold;
-  const seconds = allowingForSkew(context, secondsOf(waits ? WAITING : '1h'));
+  const seconds = waits ? secondsOf(WAITING) : allowingForSkew(context, secondsOf('1h'));
   const own = await approveWith(keys, change.content, seconds);
   const approvals = onePerOwner([...own, ...others.map(({ approval }) => approval)]);
   const owners = approvals.map(({ ownerFingerprint }) => ownerFingerprint);

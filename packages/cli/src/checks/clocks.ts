@@ -11,14 +11,15 @@ export function noteClocks({ printer }: CommandContext, clusterMs: number): void
   const minutes = Math.round(Math.abs(apartMs) / 60_000);
   const side = apartMs < 0 ? 'behind' : 'ahead of';
   printer.note(
-    `This machine's clock is ${minutes} minutes ${side} the cluster's: approvals without ` +
-      '--expires-in are dated so that the cluster accepts them.\n',
+    `This machine's clock is ${minutes} minutes ${side} the cluster's: approvals that wait ` +
+      'for other owners may be rejected as expired or too long-lived.\n',
   );
 }
 
 /**
  * Adjusts an approval's default lifetime, so that a wrong clock on either side locks out no owner.
  * The later clock counts, because the replica that responded may not be the leader.
+ * Only for immediate changes: the host could make a published approval outlast its withdrawal.
  *
  * @returns seconds from now on this machine's clock
  */
