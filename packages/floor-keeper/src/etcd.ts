@@ -187,7 +187,9 @@ class EtcdKeeper implements FloorKeeper {
   /** @throws FloorKeeperError */
   async #ask<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
     try {
-      return await ask();
+      const answer = await ask();
+      for (const member of this.#credentials) member.failure = undefined;
+      return answer;
     } catch (cause) {
       const { EtcdPermissionDeniedError, GRPCUnauthenticatedError, GRPCResourceExhastedError } =
         this.#library;

@@ -22,7 +22,7 @@ export interface MemberTls {
 export class MemberCredentials extends ChannelCredentials {
   readonly #host: string;
   readonly #context: SecureContext;
-  /** Code of the TLS error that ended the latest connection, if one did. */
+  /** Code of the TLS error that ended the last connection. It stays during a reconnect. */
   failure: string | undefined;
 
   constructor({ host, certificateAuthorities, certificates, privateKey }: MemberTls) {
@@ -53,7 +53,7 @@ export class MemberCredentials extends ChannelCredentials {
     return {
       connect: (socket) =>
         new Promise((resolve, reject) => {
-          this.failure = undefined;
+          let failure: string | undefined;
           const secure = connect({
             socket,
             secureContext: this.#context,
@@ -69,10 +69,12 @@ export class MemberCredentials extends ChannelCredentials {
           });
           // In TLS 1.3 a server refuses the client's certificate after `secureConnect`.
           secure.on('error', (error: NodeJS.ErrnoException) => {
-            this.failure ??= error.code;
+            failure ??= error.code;
+            this.failure = failure;
             reject(error);
           });
           secure.once('close', () => {
+            this.failure = failure;
             reject(new Error('closed'));
           });
         }),

@@ -140,7 +140,7 @@ describe('a floor keeper', needsEtcd, () => {
     await waitForStatuses(current.cluster, 'the keeper was asked in vain', (all) =>
       all.every(({ floorKeeper }) => (floorKeeper?.failure ?? '') !== ''),
     );
-    // A request that fails while a TLS handshake is in progress reports an unreachable keeper.
+    // On a busy machine, the first request can time out before etcd refuses it.
     await expect
       .poll(async () => (await runWitan('floor', 'get', ...options)).stdout, { timeout: 60_000 })
       .toContain('FLOOR_KEEPER_REFUSED');
