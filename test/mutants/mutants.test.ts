@@ -19,6 +19,11 @@ function bugsOf(table: string): readonly SeededBug[] {
   return TABLES[table]?.bugs ?? [];
 }
 
+/** Each of these bugs takes up to a minute, so only WITAN_LONG_TESTS=1 goes beyond the first. */
+function sampled<Row>(rows: readonly Row[]): readonly Row[] {
+  return process.env['WITAN_LONG_TESTS'] === '1' ? rows : rows.slice(0, 1);
+}
+
 describe.each([
   ['raft', 40],
   ['journal', 20],
@@ -97,14 +102,14 @@ describe('a seeded bug', () => {
     await expect(judge.judge(unread, [suite])).rejects.toThrow('no suite loads');
   });
 
-  it.each(bugsOf('attestation').map((bug) => [bug.name, bug] as const))(
+  it.each(sampled(bugsOf('attestation')).map((bug) => [bug.name, bug] as const))(
     'in a parser of evidence is found by fuzzing: %s',
     async (_, bug) => {
       expect((await judge.judge(bug, [])).noticedBy).toEqual([bug.suite?.name]);
     },
   );
 
-  it.each(bugsOf('simulator').map((bug) => [bug.name, bug] as const))(
+  it.each(sampled(bugsOf('simulator')).map((bug) => [bug.name, bug] as const))(
     'that the product had once is found by simulation: %s',
     async (name, bug) => {
       const { noticedBy, detail } = await judge.judge(bug, []);
@@ -113,10 +118,12 @@ describe('a seeded bug', () => {
     },
   );
 
-  it.each([
-    ['any-cluster-receives', 'HOLDER_OF_ANOTHER_CLUSTER'],
-    ['disk-confirms-itself', 'HOLDER_NOT_ACCEPTED'],
-  ])('in the custody of secrets is found by simulation: %s (I12)', async (name, code) => {
+  it.each(
+    sampled([
+      ['any-cluster-receives', 'HOLDER_OF_ANOTHER_CLUSTER'],
+      ['disk-confirms-itself', 'HOLDER_NOT_ACCEPTED'],
+    ] as const),
+  )('in the custody of secrets is found by simulation: %s (I12)', async (name, code) => {
     const bug = bugsOf('custody').find((one) => one.name === name);
     if (bug === undefined) throw new Error('no such bug');
     expect((await judge.judge(bug, [])).detail).toContain(code);
@@ -129,9 +136,9 @@ describe('a seeded bug', () => {
     expect((await judge.judge(bug, [])).detail).toContain('refuses UpdateRoutesRequest');
   });
 
-  it('in the rules for guests is noticed: every fifth', { timeout: 600_000 }, async ({ skip }) => {
+  it('in the rules for guests is noticed', async ({ skip }) => {
     skip(!hasOpa(), 'no opa is here, which compiles changed rules');
-    for (const bug of bugsOf('policy').filter((_, index) => index % 5 === 0)) {
+    for (const bug of sampled(bugsOf('policy').filter((_, index) => index % 5 === 0))) {
       // A crash, or a disagreement of the engines, does not count as noticing it.
       expect((await judge.judge(bug, [])).detail, bug.name).toContain('passes: ');
     }
