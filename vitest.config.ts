@@ -8,23 +8,28 @@ import { testFiles, type Project } from './scripts/test-suites.ts';
  * Vitest starts with the largest files. These and the smoke tests are small but take minutes:
  * started last, they would leave the other workers idle.
  */
-const FIRST =
-  /\/test\/(integration|mutants)\/(\w+\/)?(chaos|floor-keeper|released|mutants)\.test\.ts$/;
+const FIRST = [
+  /\/test\/mutants\//,
+  /\/test\/integration\/helm\//,
+  /\/test\/integration\/(\w+\/)?(chaos|drill|floor-keeper|operators|released|tutorial)\.test\.ts$/,
+];
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
     const isFirst = ({ moduleId, project }: TestSpecification): boolean =>
-      project.name === 'smoke' || FIRST.test(moduleId);
+      project.name === 'smoke' || FIRST.some((pattern) => pattern.test(moduleId));
     return [...sorted.filter(isFirst), ...sorted.filter((file) => !isFirst(file))];
   }
 }
 
 const FILES = [...testFiles()];
 const UNIT = { testTimeout: 60_000 };
-const CLUSTER = { testTimeout: 120_000, hookTimeout: 120_000 };
-/** Except for the smoke tests, real clusters run after the unit tests, two files at a time. */
-const CLUSTERS = { ...CLUSTER, maxWorkers: 2, sequence: { groupOrder: 1 } };
+/** Node loads the product's sources, which run faster without vitest's support for `vi.mock`. */
+const NATIVE = { server: { deps: { external: [/\/(packages|chaos)\/[^/]+\/(src|testing)\//] } } };
+const CLUSTER = { ...NATIVE, testTimeout: 180_000, hookTimeout: 180_000 };
+/** Except for the smoke tests, real clusters run after the unit tests, three files at a time. */
+const CLUSTERS = { ...CLUSTER, maxWorkers: 3, sequence: { groupOrder: 1 } };
 
 function project(
   name: Project,
@@ -40,12 +45,13 @@ export default defineConfig({
   test: {
     // One more worker than cores, because many tests wait for I/O or timers.
     maxWorkers: availableParallelism() + 1,
+    globalSetup: ['scripts/test-bundles.ts'],
     sequence: { sequencer: LongestFirst },
     projects: [
       project('pure', { ...UNIT, isolate: false }),
       project('shared', { ...UNIT, isolate: false }),
       project('isolated', UNIT),
-      project('slow', UNIT),
+      project('slow', { ...UNIT, ...NATIVE }),
       project('smoke', CLUSTER),
       project('integration', CLUSTERS),
       project('clients', CLUSTERS),

@@ -23,6 +23,8 @@ import { bootstrapTee } from './reference-values.ts';
 
 /** A generous timeout, for heavily loaded machines. */
 const WAIT_MS = 60_000;
+const POLL_MS_MIN = 50;
+const POLL_MS_MAX = 400;
 
 const LOAD_PACKAGES = [
   'core',
@@ -101,9 +103,12 @@ export async function waitForStatuses(
   let statuses: readonly ReplicaStatus[] = [];
   while (performance.now() < untilMs) {
     refuseInterrupted(signal);
+    const startMs = performance.now();
     statuses = await statusesOf(cluster);
     if (condition(statuses)) return statuses;
-    await sleepMs(50);
+    // Each poll attests every replica, so a busy machine is polled less often.
+    const pauseMs = 2 * (performance.now() - startMs);
+    await sleepMs(Math.min(Math.max(pauseMs, POLL_MS_MIN), POLL_MS_MAX));
   }
   const found = statuses.map(
     ({ slot, phase, role, explanation }) => `${slot}: ${phase} ${role} (${explanation})`,

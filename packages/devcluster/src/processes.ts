@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { connectTeeSim, modulePath, type TeeSimClient } from '@witan/tee-sim';
+import { cachedEntry, connectTeeSim, modulePath, type TeeSimClient } from '@witan/tee-sim';
 import { DevClusterError } from './errors.ts';
 import type { Layout } from './layout.ts';
 
@@ -22,8 +22,8 @@ export async function startTeeSim(
   layout: Layout,
   options: { readonly exitWithParent: boolean; readonly allowOverrides?: boolean },
 ): Promise<{ readonly client: TeeSimClient; readonly pid: number }> {
+  const main = await cachedEntry(modulePath('packages/tee-sim/src/main.ts', 'hardware'));
   const log = await open(layout.teeLog, 'a', 0o600);
-  const main = modulePath('packages/tee-sim/src/main.ts', 'hardware');
   const flags = [
     ...(options.exitWithParent ? ['--exit-with-parent'] : []),
     ...(options.allowOverrides === true ? ['--allow-overrides'] : []),
@@ -31,7 +31,11 @@ export async function startTeeSim(
   const child = spawn(process.execPath, [main, 'serve', '--directory', layout.tee, ...flags], {
     detached: true,
     stdio: ['ignore', log.fd, log.fd],
-    env: { PATH: process.env['PATH'] ?? '', NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] },
+    env: {
+      PATH: process.env['PATH'] ?? '',
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+      WITAN_TEST_BUNDLES: process.env['WITAN_TEST_BUNDLES'],
+    },
   });
   let exited = false;
   child.once('exit', () => {

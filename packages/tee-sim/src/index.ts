@@ -1,4 +1,5 @@
 /** Simulated SEV-SNP and TDX hardware for development. It protects nothing (I11); see README.md. */
+export { cachedEntry } from './bundle-cache.ts';
 export * from './client.ts';
 export { measureProgram, type MeasuredProgram } from './daemon/measure.ts';
 export { serve, type Daemon, type ServeOptions } from './daemon/serve.ts';

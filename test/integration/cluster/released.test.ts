@@ -9,7 +9,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   prepareUpgrade,
   upCluster,
@@ -77,6 +77,10 @@ const RELEASES = await Promise.all(
 );
 const OWNERS = ['alice', 'bob'];
 
+/** Each release is unpacked, and so compiled, once for all its recordings. */
+const SOURCES = await mkdtemp(join(tmpdir(), 'witan-releases-'));
+const programs = new Map<string, ProgramSpec>();
+
 let directory = '';
 let cluster: DevCluster | undefined;
 
@@ -89,6 +93,15 @@ afterEach(async () => {
   cluster = undefined;
   await rm(directory, { recursive: true, force: true });
 });
+
+afterAll(() => rm(SOURCES, { recursive: true, force: true }));
+
+async function coordinatorOf({ commit }: Release): Promise<ProgramSpec> {
+  const program =
+    programs.get(commit) ?? (await releasedCoordinator(commit, join(SOURCES, commit)));
+  programs.set(commit, program);
+  return program;
+}
 
 async function start(coordinator?: ProgramSpec): Promise<DevCluster> {
   cluster = await upCluster({
@@ -217,8 +230,7 @@ function testRecording(release: (typeof RELEASES)[number]): void {
 
   const needsHistory = skipUnless(hasSources, 'this clone lacks the release commit');
   it('is upgraded in place from the release itself (I1, I3)', needsHistory, async () => {
-    const program = await releasedCoordinator(release.commit, join(directory, 'release'));
-    const current = await start(program);
+    const current = await start(await coordinatorOf(release));
     const opened = await (release.listsItsSources ? recover() : recoverWithBuildOf(current));
     expect(opened).toMatchObject({ open: true, epoch });
     const present = PROGRAMS.find(({ name }) => name === 'coordinator');

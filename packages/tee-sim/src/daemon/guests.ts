@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { toHex } from '@witan/core';
+import { cachedEntry } from '../bundle-cache.ts';
 import { TeeSimError } from '../errors.ts';
 import { guestHardware, type GuestHardware } from '../hardware/guest-hardware.ts';
 import type { SimulatedHost } from '../hardware/host.ts';
@@ -69,7 +70,8 @@ export class Guests {
     this.#launching += 1;
     try {
       const program = await measureProgram(request.program, request.vcpus);
-      return statusOf(await this.#start(request, program));
+      const entryPath = await cachedEntry(program.entryPath, program.digest);
+      return statusOf(await this.#start(request, { ...program, entryPath }));
     } finally {
       this.#launching -= 1;
     }
