@@ -22,7 +22,7 @@ async function runBlocks(blocks: readonly string[]): Promise<string> {
     PATH: process.env['PATH'],
     HOME: cwd,
     NODE: process.execPath,
-    NODE_COMPILE_CACHE: join(cwd, 'cache'),
+    NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(cwd, 'cache'),
     WITAN,
   };
   const shell = async (script: string): Promise<string> => {

@@ -27,7 +27,7 @@ async function verifySilent(pod: { readonly runtime?: string } = {}): Promise<{
   const manifest = ['--manifest', test.desk.path('manifest.json')];
   const child = spawn(process.execPath, [MAIN, 'verify', ...manifest, ...options], {
     stdio: 'ignore',
-    env: kubectl.env,
+    env: { ...kubectl.env, NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] },
   });
   return { silent, kubectl, child };
 }

@@ -232,7 +232,8 @@ async function inDirectory(argv: readonly string[], input: string): Promise<{ st
   await desk.write('web.yaml', input);
   await desk.write('witan-reference-values.json', VALUES);
   const main = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
-  const options = { cwd: desk.directory, env: { HOME: desk.directory } };
+  const env = { HOME: desk.directory, NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] };
+  const options = { cwd: desk.directory, env };
   return await new Promise((resolve, reject) => {
     const args = [main, 'generate', ...argv, '--owner', 'alice.pub.pem', '--json', '--no-policy'];
     const child = execFile(process.execPath, args, options, (error, stdout) => {
