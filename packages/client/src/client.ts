@@ -9,6 +9,7 @@ import type {
   Attachments,
   UnusedItem,
   ValueRef,
+  RemovalKind,
 } from '@witan/manifest';
 import { NO_TRANSITION } from '@witan/manifest';
 import type { Anchors } from './connection/anchors.ts';
@@ -50,13 +51,9 @@ import type { Deployment } from './responses/deployment.ts';
 import { ClientError } from './errors.ts';
 import { waitUntilKept, type KeptState } from './owner/floor-wait.ts';
 import { fetchFirstTransition } from './responses/first-manifest.ts';
-import { fetchHistory, type FetchedHistory } from './connection/history.ts';
+import { fetchHistory, askAsOwner, type FetchedHistory } from './connection/history.ts';
 import { fetchIdentities, IDENTITIES_MAX, type RecordedIdentity } from './owner/identities.ts';
-import {
-  fetchManifests,
-  type GenerationRange,
-  type ManifestsOfHistory,
-} from './responses/manifests.ts';
+import { fetchManifestRange, type GenerationRange } from './responses/manifests.ts';
 import type { ClientOptions } from './options.ts';
 import { PodCalls, type PodClient } from './pod/pod-client.ts';
 import {
@@ -104,6 +101,7 @@ import {
   type ChangeVolumeRequest,
   type VolumeList,
 } from './owner/volume-admin.ts';
+import { fetchRemovals, type Removals } from './owner/removals.ts';
 
 /** One endpoint's answer, or why there is none. */
 export type EndpointStatus =
@@ -117,8 +115,14 @@ export interface Client extends PodClient {
   /** Waits until the floor keeper holds the current state: until then a host can roll it back. */
   waitUntilKept(timeoutMs: number): Promise<KeptState>;
   getDeployment(): Promise<Deployment>;
-  /** The whole history. @throws ClientError CLIENT_NO_MANIFEST before the first manifest */
-  getHistory(): Promise<FetchedHistory>;
+  /**
+   * The retained history; with `recent`, only its milestones and the newest 4,096 transitions.
+   *
+   * @throws ClientError CLIENT_NO_MANIFEST before the first manifest
+   */
+  getHistory(options?: { readonly recent?: boolean }): Promise<FetchedHistory>;
+  /** Which of these items earlier updates have removed. */
+  getRemovals(kind: RemovalKind, ids: readonly string[]): Promise<Removals>;
   /** The manifests that the cluster retains, newest first, verified against the history. */
   getManifests(range?: GenerationRange): Promise<readonly ValidatedManifest[]>;
   /** The transition of generation 1, whose approvals tell whose cluster this is (I12). */
@@ -244,23 +248,22 @@ class CoordinatorClient extends PodCalls implements Client {
     return this.#calls.getDeployment();
   }
 
-  async getHistory(): Promise<FetchedHistory> {
+  async getHistory(options?: { readonly recent?: boolean }): Promise<FetchedHistory> {
+    const request = { ask: askAsOwner, follows: false, isWhole: options?.recent !== true };
     const fetched = await this.#calls.run(
-      (attempt) => fetchHistory(attempt, this.#anchors, this.#settings),
+      (attempt) => fetchHistory(attempt, this.#anchors, this.#settings, request),
       PIN,
     );
     await this.#requireRecord();
     return fetched;
   }
 
-  getManifests({ from, to }: GenerationRange = {}): Promise<readonly ValidatedManifest[]> {
-    return this.#calls.run(async (attempt) => {
-      const { history } = await fetchHistory(attempt, this.#anchors, this.#settings);
-      const found: ManifestsOfHistory = new Map();
-      const hashes = history.hashes.slice(0, to);
-      await fetchManifests(attempt, { hashes }, found, this.#settings, from);
-      return [...found.values()];
-    });
+  getManifests(range: GenerationRange = {}): Promise<readonly ValidatedManifest[]> {
+    return this.#calls.run((attempt) => fetchManifestRange(attempt, range, this.#settings));
+  }
+
+  getRemovals(kind: RemovalKind, ids: readonly string[]): Promise<Removals> {
+    return this.#calls.run((attempt) => fetchRemovals(attempt, kind, ids, this.#settings.crypto));
   }
 
   getFirstTransition(): Promise<Transition> {

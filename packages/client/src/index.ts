@@ -103,3 +103,4 @@ export {
 } from './workload/volumes.ts';
 export type { Trust, TrustRequest } from './workload/trust.ts';
 export { ApprovedBuilds } from './trust/approved-builds.ts';
+export type { Removals } from './owner/removals.ts';

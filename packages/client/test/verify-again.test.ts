@@ -10,6 +10,7 @@ import {
   HistoryKeys,
   transitionBytes,
   transitionHash,
+  TRANSITIONS_HELD_MAX,
   type SignedTransition,
   type Transition,
 } from '@witan/manifest';
@@ -233,8 +234,8 @@ describe('a client that has verified a cluster', () => {
     const { cluster } = harness.fixture;
     const [first = expect.fail('none')] = cluster.transitions;
     const head = sha256Hex('a'.repeat(64));
-    const hashes = Array.from({ length: 65_536 }, () => head);
-    const known = { history: { transitions: [], hashes, head }, epoch: 1, keys: head };
+    const transitions = Array.from({ length: TRANSITIONS_HELD_MAX }, () => first.transition);
+    const known = { history: { transitions, hashes: [head], head }, epoch: 1, keys: head };
     const keys = HistoryKeys.single(cluster.historyPublicKey);
     const chain = new HistoryChain(cluster.clusterId, keys, nodeCrypto, known);
     expect(() => {

@@ -84,6 +84,12 @@ export class TestCluster {
   readonly manifests: ValidatedManifest[] = [];
   /** How many of them, from the newest down, the replicas still give out. */
   manifestsKept: number = Number.POSITIVE_INFINITY;
+  /** Up to this generation, replicas show only milestones. */
+  prunedUpTo = 0;
+  /** The generations whose manifests are retained at any age. */
+  readonly ownerChanges: number[] = [];
+  /** Whether replicas report removals, as from state version 5 on. */
+  recordsRemovals = false;
   readonly answered = new Map<string, number>();
   root: CertificateAuthority | undefined;
   meshCa: CertificateAuthority | undefined;
@@ -132,6 +138,30 @@ export class TestCluster {
       ...changes,
     });
     return { mark, signature: signP256(this.historyKey, mark) };
+  }
+
+  /** Prunes the history, and continues it with a copy of its newest transition much later. */
+  skip(count: number): void {
+    const [newest, manifest] = [this.transitions.at(-1), this.manifest];
+    if (newest === undefined || manifest === undefined) throw new Error('no manifest is set');
+    this.prunedUpTo = this.transitions.length + count - 1;
+    const place = { generation: generation(this.prunedUpTo + 1), epoch: epoch(this.epoch) };
+    const transition = { ...newest.transition, ...place };
+    const signature = signP256(this.historyKey, transitionBytes(transition));
+    this.transitions[this.prunedUpTo] = { transition, signature };
+    this.manifests[this.prunedUpTo] = manifest;
+    this.index += count;
+  }
+
+  /** Ascending. */
+  get milestones(): number[] {
+    const all = new Set([
+      1,
+      ...this.ownerChanges.flatMap((number) => [number - 1, number]),
+      ...this.recoveries.map(({ from }) => from.generation),
+      ...this.seedLinks.map(({ link }) => link.generation),
+    ]);
+    return [...all].toSorted((left, right) => left - right);
   }
 
   wireTransition(number: number): { transition: Uint8Array; signature: Uint8Array } {

@@ -16,15 +16,20 @@ export class LongHistory {
     this.#needed = Math.floor(owners / 2) + 1;
   }
 
+  /** The owners who approve each manifest. */
+  get signers(): readonly Owner[] {
+    return this.#owners.slice(0, this.#needed);
+  }
+
   /** Sets the first manifest as an owner's client does, which makes the certificates as well. */
-  async begin(): Promise<void> {
+  async begin(fields: object = {}): Promise<void> {
     const fixture = this.#fixture;
     const owners = this.#owners.map(({ name, pair }) => ({
       name,
       publicKey: pair.publicKeyPem,
       roles: ['update'],
     }));
-    const manifest = fixture.manifest({ owners, updateThreshold: this.#needed });
+    const manifest = fixture.manifest({ ...fields, owners, updateThreshold: this.#needed });
     const client = fixture.client();
     const { clusterId, transitionHash: previousTransition } = await client.getDeployment();
     const approvals = this.#owners.map((one) =>
@@ -39,7 +44,7 @@ export class LongHistory {
     const { cluster } = this.#fixture;
     const { manifest, clusterId, historyKey } = cluster;
     if (manifest === undefined) throw new Error('the first manifest is set');
-    const owners = this.#owners.slice(0, this.#needed);
+    const owners = this.signers;
     for (let added = 0; added < count; added += 1) {
       const previous = cluster.head;
       const transition = nextTransition({

@@ -46,6 +46,7 @@ import { auditService } from './audit.ts';
 import type { TestCluster } from './cluster.ts';
 import { lostStatus, recoveryService } from './loss.ts';
 import { revisionService, secretService } from './secrets.ts';
+import { removalsOf } from './removals.ts';
 
 /** The plain form of a message: what a handler returns. */
 type Plain<Schema extends DescMessage> = Exclude<MessageInitShape<Schema>, MessageShape<Schema>>;
@@ -215,8 +216,14 @@ function historyOf(
   const to = Number(request.toGeneration) || cluster.transitions.length;
   const records = [];
   let number = Math.max(1, Number(request.fromGeneration));
-  for (let bytes = 0; bytes < PAGE_BYTES_MAX && number <= to; number += 1) {
-    const isKept = number > cluster.manifests.length - cluster.manifestsKept;
+  const { milestones, ownerChanges, prunedUpTo, transitions } = cluster;
+  const omitted = Math.max(prunedUpTo, request.recent && transitions.length - request.recent);
+  for (let bytes = 0; bytes < PAGE_BYTES_MAX; number += 1) {
+    const next = number;
+    if (next <= omitted) number = Math.min(omitted + 1, ...milestones.filter((one) => one >= next));
+    if (number > to) break;
+    const isKept =
+      number > cluster.manifests.length - cluster.manifestsKept || ownerChanges.includes(number);
     const manifest = isKept ? cluster.manifests[number - 1]?.bytes : NOTHING;
     if (manifest === undefined) break;
     const transition = cluster.wireTransition(number);
@@ -225,6 +232,9 @@ function historyOf(
   }
   return {
     records,
+    ...(cluster.recordsRemovals &&
+      request.removals && { removals: removalsOf(cluster, request.removals) }),
+    omittedUpTo: BigInt(omitted),
     historyPublicKey: cluster.historyPublicKey,
     highWaterMark: cluster.mark(),
     recoveries: cluster.wireRecoveries().map(({ recovery }) => recovery),

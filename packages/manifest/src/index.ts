@@ -30,6 +30,7 @@ export * from './document/remember.ts';
 export * from './document/revision.ts';
 export { heldName, isHeldName, isImportedName, versionsOf } from './document/secrets.ts';
 export * from './document/types.ts';
+export * from './document/accepted.ts';
 export { changesAuthority, losesNames, withdrawnWorkloads } from './document/withdrawn.ts';
 export { generationOfSerial, workloadSerial } from './serial.ts';
 
@@ -81,6 +82,8 @@ export * from './history/first-owners.ts';
 export * from './history/high-water-mark.ts';
 export * from './history/floor-checkpoint.ts';
 export * from './history/recorded-changes.ts';
+export * from './history/removals.ts';
+export * from './history/retained.ts';
 export * from './history/transition.ts';
 export * from './history/whole-history.ts';
 

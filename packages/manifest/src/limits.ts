@@ -86,16 +86,24 @@ export const CERTIFICATE_LIFETIME_SECONDS_MAX: number = 30 * 24 * 60 * 60;
 export const CERTIFICATE_LIFETIME_SECONDS_DEFAULT: number = 24 * 60 * 60;
 /** The default under a stable mesh CA. */
 export const STABLE_CA_LIFETIME_SECONDS_DEFAULT: number = 7 * 24 * 60 * 60;
-/** Transitions in one history. */
+/** The last generation that releases up to 0.3.0 accept. A longer history is pruned. */
 export const TRANSITIONS_MAX: number = 65_536;
+/** The generations before that one which are kept for replacing pods of those releases. */
+export const TRANSITIONS_RESERVE: number = TRANSITIONS_MAX / 64;
+/** The newest transitions, which are never pruned, and which clients verify one by one. */
+export const TRANSITIONS_KEPT: number = 4096;
+/** Transitions in one list: a whole history, with room for the time until it is first pruned. */
+export const TRANSITIONS_HELD_MAX: number = TRANSITIONS_MAX + 4 * TRANSITIONS_KEPT;
+/** The highest generation that a client reads: an update every second for 68 years. */
+export const GENERATION_MAX: number = 2 ** 31 - 1;
 /** One approval as a detached JWS; an RSA key of 8192 bits makes about 1,550. */
 export const APPROVAL_BYTES_MAX: number = 2048;
 /** Maximum time from the leader's clock to an approval's expiry: 30 days. */
 export const APPROVAL_LIFETIME_MS_MAX: number = 30 * 24 * 60 * 60 * 1000;
 /** An encoded transition with its signature: 64 approvals, and the rest. */
 export const SIGNED_TRANSITION_BYTES_MAX: number = 136 * 1024;
-/** Full recoveries in the life of one cluster. */
-export const RECOVERIES_MAX: number = 1024;
+/** Full recoveries in the life of one cluster: one a day for eleven years. */
+export const RECOVERIES_MAX: number = 4096;
 /** Owners, participants or missing slots in one recovery, each. */
 export const RECOVERY_MEMBERS_MAX: number = 64;
 /** An encoded recovery with its signature: 64 owners, 64 participants, 64 slots, and the rest. */

@@ -45,11 +45,11 @@ describe('a valid manifest', () => {
   });
 
   it('gives workloads, defaults and owners with their keys', () => {
-    expect(manifest.coordinators).toEqual([{ measurement: 'c0' }]);
+    expect(manifest.coordinators).toMatchObject([{ measurement: 'c0' }]);
     expect([...manifest.workloads.keys()]).toEqual(['web', 'db']);
     expect(manifest.workloads.get('web')).toEqual({
       name: 'web',
-      referenceValues: [{ measurement: 'aa' }],
+      referenceValues: [{ tee: 'snp', hostData: '', measurement: 'aa' }],
       text: JSON.stringify((base['workloads'] as Record<string, object>)['web']),
       referenceTexts: ['{"measurement":"aa"}'],
       dnsNames: ['web.example.org', 'web'],

@@ -115,7 +115,7 @@ export function parseReferenceValues(value: unknown, path: string): ReferenceVal
     const fields = { path: `${path}.measurement`, expected: 'text', found: typeof measurement };
     throw new ReferenceValuesError('NO_MEASUREMENT', 'no measurement', { fields });
   }
-  return { measurement } as unknown as ReferenceValues;
+  return { tee: 'snp', hostData: '', measurement } as unknown as ReferenceValues;
 }
 
 /** A JSON document that tests bend. */

@@ -36,7 +36,13 @@ const ALL_TWINS: PeerAppraisal = { isTwin: () => true, isAccepted: () => true };
 
 /** No evidence is appraised, so reference values may be anything. */
 export const parseAnyValues: ParseManifest = rememberingParser({
-  parseReferenceValues: (value) => value as ReferenceValues,
+  parseReferenceValues: (value) =>
+    ({
+      tee: 'snp',
+      hostData: '',
+      measurement: [],
+      ...(value as object),
+    }) as unknown as ReferenceValues,
   crypto: testCrypto,
 });
 

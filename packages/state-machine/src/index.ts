@@ -77,3 +77,5 @@ export {
   type MeshCa,
   type MeshCaKey,
 } from './state/certificates/table.ts';
+export { milestonesOf, type HistoryRetention } from './state/tables/milestones.ts';
+export { REMOVALS } from './state/tables/removal-table.ts';

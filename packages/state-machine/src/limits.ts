@@ -9,10 +9,12 @@ import {
 export const REQUEST_KEY_BYTES: number = 16;
 /** Number of request keys whose results are stored. The oldest by log index is evicted first. */
 export const REQUESTS_MAX: number = 65_536;
-/** Number of latest manifests whose content is stored. Transitions are never pruned. */
+/** Number of latest manifests whose content is stored. */
 export const MANIFESTS_KEPT_MAX: number = 64;
 /** Total size of stored manifests. Holds `MANIFESTS_KEPT_MAX` of the first release's largest. */
 export const MANIFESTS_KEPT_BYTES_MAX: number = 128 * 1024 * 1024;
+/** Number of recorded removals of each kind. The oldest is evicted first. */
+export const REMOVALS_KEPT_MAX: number = 16_384;
 /** Number of manifests that are also stored because they changed who may approve updates. */
 export const OWNER_CHANGES_MAX: number = 256;
 /** Total size of those manifests. */

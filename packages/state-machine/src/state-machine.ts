@@ -122,7 +122,7 @@ export class StateMachine implements StateView {
       epoch: genesis.epoch,
       appliedIndex: genesis.appliedIndex ?? 0,
       membership,
-      ledger: new Ledger(),
+      ledger: new Ledger(options.history),
       issued: new IssuedTable(options.certificateLimits?.records),
       requests: new RequestTable(),
       lifecycle: new Lifecycle(),
@@ -191,6 +191,10 @@ export class StateMachine implements StateView {
 
   get head(): Sha256Hex {
     return this.#parts.ledger.head;
+  }
+
+  get needsPruning(): boolean {
+    return this.#parts.ledger.needsPruning;
   }
 
   get transitions(): readonly SignedTransition[] {
@@ -373,7 +377,7 @@ export class StateMachine implements StateView {
   }
 
   /**
-   * Reads a snapshot and verifies it, including every signature in the history.
+   * Reads a snapshot and verifies it, including the history.
    *
    * @throws StateMachineError SNAPSHOT_TOO_LARGE, SNAPSHOT_VERSION_UNKNOWN, SNAPSHOT_MALFORMED
    */

@@ -41,7 +41,13 @@ interface Recorded {
 const FILE = new URL('fixtures/commands.347d056.json.gz', import.meta.url);
 const recorded = JSON.parse(gunzipSync(readFileSync(FILE)).toString()) as readonly Recorded[];
 const parseManifest = rememberingParser({
-  parseReferenceValues: (value) => value as ReturnType<ParseReferenceValues>,
+  parseReferenceValues: (value) =>
+    ({
+      tee: 'snp',
+      hostData: '',
+      measurement: [],
+      ...(value as object),
+    }) as unknown as ReturnType<ParseReferenceValues>,
   crypto,
 });
 

@@ -28,3 +28,4 @@ export { AuditLog } from '../src/state/tables/audit-log.ts';
 export { LeafWindow } from '../src/state/tables/leaf-window.ts';
 export * from './revisions.ts';
 export { RevisionStore } from './revision-store.ts';
+export { RemovalTable } from '../src/state/tables/removal-table.ts';

@@ -6,10 +6,16 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { Client } from '@witan/client';
+import type { Client, Deployment } from '@witan/client';
 import { describeError } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
-import { MANIFEST_BYTES_MAX, manifestDigest, type ValidatedManifest } from '@witan/manifest';
+import {
+  MANIFEST_BYTES_MAX,
+  manifestDigest,
+  TRANSITIONS_KEPT,
+  type ValidatedManifest,
+  type Transition,
+} from '@witan/manifest';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { settingsDirectory } from '../contexts/find.ts';
 import { CliError, wrongOption } from '../errors.ts';
@@ -19,7 +25,7 @@ import { parseStored } from '../manifests/manifest-file.ts';
 
 /** The manifests of a verified history, each read when it is needed. */
 export interface ManifestHistory {
-  /** The transition hash of each generation, from the first. */
+  /** The hash of generation n is at index n-1, at the latest once its manifest was read. */
   readonly hashes: readonly string[];
   /**
    * Does not parse a stored copy, which takes far longer than reading it.
@@ -35,7 +41,7 @@ export interface EarlierManifest<Manifest> {
 }
 
 /** Bounds the time of a check that reads earlier manifests. */
-const SEARCHED_MAX = 256;
+export const SEARCHED_MAX: number = 256;
 
 /** @throws ClientError */
 export async function openHistory(
@@ -43,16 +49,30 @@ export async function openHistory(
   options: ClusterOptions,
   client: Client,
 ): Promise<ManifestHistory> {
-  const { transitions, hashes } = (await client.getHistory()).history;
+  let { history } = await client.getHistory({ recent: true });
+  let isWhole = false;
   const read = async (generation: number): Promise<ManifestBytes | undefined> => {
-    const digest = transitions[generation - 1]?.manifestDigest;
-    if (digest === undefined) return undefined;
-    const bytes = await readStored(pathOf(context, options, digest));
-    if (bytes !== undefined && manifestDigest(bytes, nodeCrypto) === digest) return { bytes };
+    if (!isWhole && generation > 0 && generation <= (history.omittedUpTo ?? 0)) {
+      ({ history } = await client.getHistory());
+      isWhole = true;
+    }
+    const transition = history.transitions.findLast((one) => one.generation === generation);
+    if (transition === undefined) return undefined;
+    const { manifestDigest: digest } = transition;
+    // Version 0.3.0 named every copy by its digest.
+    for (const name of new Set([nameOf(transition), digest])) {
+      const bytes = await readStored(pathOf(context, options, name));
+      if (bytes !== undefined && manifestDigest(bytes, nodeCrypto) === digest) return { bytes };
+    }
     const [fetched] = await client.getManifests({ from: generation, to: generation });
     return fetched?.digest === digest ? fetched : undefined;
   };
-  return { hashes, read };
+  return {
+    get hashes() {
+      return history.hashes;
+    },
+    read,
+  };
 }
 
 /** @throws CliError CLI_MANIFEST_NOT_RETAINED; ClientError */
@@ -122,21 +142,36 @@ export async function generationsOf(
   return { changed, oldest: 1 };
 }
 
-/** A failure is only reported, because the cluster has the manifest too. */
+/**
+ * Stores a deployment's active manifest, or its successor. A failure is only reported, because the
+ * cluster has the manifest too.
+ */
 export async function storeManifest(
   context: CommandContext,
   options: ClusterOptions,
+  deployment: Deployment,
   { digest, bytes }: ValidatedManifest,
 ): Promise<void> {
-  const path = pathOf(context, options, digest);
-  if (await exists(path)) return;
+  const active = deployment.kind === 'settled' ? deployment : undefined;
+  const generation = (active?.mark.generation ?? 0) + (active?.manifest.digest === digest ? 0 : 1);
+  const name = nameOf({ clusterId: deployment.clusterId, generation, manifestDigest: digest });
+  const path = pathOf(context, options, name);
+  if (name === digest && (await exists(path))) return;
   await writeOutput({ path, content: gzipSync(bytes), mode: 0o600 }).catch((error: unknown) => {
     context.printer.note(`Warning: no copy of the manifest was stored: ${describeError(error)}\n`);
   });
 }
 
-function pathOf(context: CommandContext, options: ClusterOptions, digest: string): string {
-  return join(settingsDirectory(context, options), 'manifests', `${digest}.json.gz`);
+/** Later generations share a ring of files, so a cluster's copies stop growing (I17). */
+function nameOf(
+  of: Pick<Transition, 'clusterId' | 'manifestDigest'> & { readonly generation: number },
+): string {
+  if (of.generation <= TRANSITIONS_KEPT) return of.manifestDigest;
+  return `${of.clusterId}-${of.generation % TRANSITIONS_KEPT}`;
+}
+
+function pathOf(context: CommandContext, options: ClusterOptions, name: string): string {
+  return join(settingsDirectory(context, options), 'manifests', `${name}.json.gz`);
 }
 
 /** A missing or damaged file is no error, because the cluster may still have the manifest. */

@@ -1,13 +1,20 @@
 /** Determines the manifest that an owner signs for a file, and checks it against the history. */
-import type { ReferenceValues } from '@witan/attestation';
 import type { Client, Deployment, SettledDeployment } from '@witan/client';
-import type { Attachments, ValidatedManifest, Workload } from '@witan/manifest';
+import {
+  acceptedIn,
+  applicationState,
+  measurementsOf,
+  type Attachments,
+  type ValidatedManifest,
+  type Workload,
+  type Accepted,
+} from '@witan/manifest';
+import { nodeCrypto } from '@witan/keys';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { readBase, type ManifestBase } from '../manifests/manifest-base.ts';
-import { loosenedBy, measurementsOf, refuseDowngrades } from '../protections/downgrades.ts';
+import { loosenedBy, refuseDowngrades, addedBy } from '../protections/downgrades.ts';
 import type { Documents } from '../protections/documents.ts';
-import { firmwareOf } from '../protections/gpu-items.ts';
 import { adviceOnCalls, refuseForbiddenCalls } from './calls.ts';
 import { ADOPT, adviceOnOverlaps, clash } from './clashes.ts';
 import type { ManifestFile } from '../manifests/manifest-file.ts';
@@ -21,6 +28,7 @@ import {
   ownerText,
 } from './parts.ts';
 import { contentsOf, partOf, revisionOf, type ManifestBytes, type WorkloadJson } from './parts.ts';
+import { removalsOf } from '../checks/removals.ts';
 
 /** A cluster, and the command that is about to change it. */
 export interface Target<State extends Deployment = Deployment> {
@@ -118,7 +126,7 @@ export async function checkedPlan(
   if (allowed.allowDowngrade !== true) {
     refuseDowngrades(loosenedBy(active, manifest));
     refuseDowngrades(await retiredImages(target, manifest, allowed.guestImages ?? []));
-    refuseDowngrades(await retiredItems(target, manifest, firmwareOf, (name) => name));
+    refuseDowngrades(await retiredItems(target, manifest, 'gpu-firmware'));
   }
   return { manifest, application, advice: adviceOnChange(active, manifest, heirs) };
 }
@@ -178,19 +186,26 @@ async function refuseReverting(
   const isAsIn = (manifest: ManifestBytes, name: string): boolean => isSameIn(manifest, next, name);
   const changed = applicationsOf(next).filter((name) => !isAsIn(deployment.manifest, name));
   if (changed.length === 0) return;
-  const history = await openHistory(context, options, client);
-  for await (const earlier of bytesBefore(history, deployment.mark.generation)) {
-    const application = changed.find((name) => isAsIn(earlier.manifest, name));
-    if (application === undefined) continue;
+  const stale = (application: string, generation: number): CliError => {
     const message =
       'the manifest would return an application to an earlier generation; save the active one ' +
       'with witan manifest and edit that, use witan rollback, or insist with --previous';
-    const fields = {
-      application,
-      generation: earlier.generation,
-      latestTransition: deployment.transitionHash,
-    };
-    throw new CliError('CLI_TRANSITION_STALE', message, { fields });
+    const fields = { application, generation, latestTransition: deployment.transitionHash };
+    return new CliError('CLI_TRANSITION_STALE', message, { fields });
+  };
+  const states = new Map(changed.map((name) => [applicationState(next, name), name]));
+  const { found } = await removalsOf({ context, client, deployment }, 'application', [
+    ...states.keys(),
+  ]);
+  for (const [state, application] of states) {
+    const removal = found.get(state);
+    if (removal !== undefined) throw stale(application, removal.generation - 1);
+  }
+  // The recorded states do not cover updates that changed only the mesh section.
+  const history = await openHistory(context, options, client);
+  for await (const earlier of bytesBefore(history, deployment.mark.generation)) {
+    const application = changed.find((name) => isAsIn(earlier.manifest, name));
+    if (application !== undefined) throw stale(application, earlier.generation);
   }
 }
 
@@ -206,8 +221,15 @@ async function heirsIn(
     ),
   );
   if (open.size === 0) return [];
-  const history = await openHistory(context, options, client);
   const heirs: Heir[] = [];
+  const recorded = await removalsOf({ context, client, deployment }, 'workload', [...open.keys()]);
+  for (const [name, { application: former, generation }] of recorded.found) {
+    if (former !== open.get(name)?.application)
+      heirs.push({ name, former, generation: generation - 1 });
+    open.delete(name);
+  }
+  if (!recorded.needsSearch) return heirs;
+  const history = await openHistory(context, options, client);
   for await (const { generation, manifest } of bytesBefore(history, deployment.mark.generation)) {
     for (const [name, { application }] of open) {
       const former = contentsOf(manifest).workloads.get(name);
@@ -239,12 +261,7 @@ async function retiredImages(
     .flatMap(({ referenceValues }) => referenceValues)
     .some((entry) => measurementsOf(entry).every((one) => listed.includes(one)));
   if (isCurrent) return [];
-  return await retiredItems(
-    target,
-    next,
-    measurementsOf,
-    (one) => `guest image ${one.slice(0, 12)}`,
-  );
+  return await retiredItems(target, next, 'guest-image');
 }
 
 /**
@@ -254,28 +271,32 @@ async function retiredImages(
 async function retiredItems(
   { context, options, client, deployment }: Target<SettledDeployment>,
   next: ValidatedManifest,
-  itemsIn: (entry: ReferenceValues) => readonly string[],
-  nameOf: (item: string) => string,
+  kind: Accepted['kind'],
 ): Promise<readonly string[]> {
-  const itemsOf = ({ referenceValues }: Workload): readonly string[] =>
-    referenceValues.flatMap(itemsIn);
-  const accepted = new Set([...deployment.manifest.workloads.values()].flatMap(itemsOf));
-  const open = new Set([...next.workloads.values()].flatMap(itemsOf));
-  for (const item of accepted) open.delete(item);
+  const open = new Map(
+    [...addedBy(deployment.manifest, next)].filter(([, one]) => one.kind === kind),
+  );
   if (open.size === 0) return [];
-  const history = await openHistory(context, options, client);
   const retired: string[] = [];
+  const report = (id: string, generation: number): void => {
+    retired.push(`${open.get(id)?.name} was retired in generation ${generation}`);
+    open.delete(id);
+  };
+  const recorded = await removalsOf({ context, client, deployment }, 'retired', [...open.keys()]);
+  for (const [id, { generation }] of recorded.found) report(id, generation);
+  if (!recorded.needsSearch) return retired;
+  const itemsOf = (workloads: readonly Workload[]) =>
+    acceptedIn({ coordinators: [], workloads }, nodeCrypto);
+  const history = await openHistory(context, options, client);
   let later = deployment.manifest;
   for await (const { generation, manifest } of manifestsBefore(
     history,
     deployment.mark.generation,
   )) {
-    for (const item of open) {
-      const users = [...manifest.workloads.values()].filter((one) => itemsOf(one).includes(item));
-      if (users.length > 0) open.delete(item);
-      if (users.some(({ name }) => later.workloads.has(name)))
-        retired.push(`${nameOf(item)} was retired in generation ${generation + 1}`);
-    }
+    const all = [...manifest.workloads.values()];
+    const staying = all.filter(({ name }) => later.workloads.has(name));
+    for (const id of itemsOf(staying).keys()) if (open.has(id)) report(id, generation + 1);
+    for (const id of itemsOf(all).keys()) open.delete(id);
     if (open.size === 0) break;
     later = manifest;
   }

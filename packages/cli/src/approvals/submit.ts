@@ -181,14 +181,14 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
 
 /** The list of protections for a planned manifest, checked against the cluster's history. */
 export async function reviewOfPlan(
-  { options, client, deployment }: Target & { readonly options: UpdateOptions },
+  { context, options, client, deployment }: Target & { readonly options: UpdateOptions },
   plan: Plan,
   known?: Documents,
 ): Promise<Review> {
   const { manifest, application, advice, file } = plan;
   const documents = known ?? (await documentsFor(options, plan));
   const listed = reviewOfChange(deployment, manifest, documents, application);
-  const proposed = { client, deployment, manifest, ...(file && { file }) };
+  const proposed = { context, client, deployment, manifest, ...(file && { file }) };
   // The base of an application file has been checked by its plan.
   const review = await checkAgainstHistory(listed, proposed, application ? {} : options);
   return { ...review, advice: [...review.advice, ...advice] };
@@ -235,7 +235,7 @@ async function signAndSend(
   if (!waits) refuseTooFew(owners, active);
   const pending = { where: options, manifest, approvals };
   context.printer.note(await warnOfRefusingPods(client, deployment, pending));
-  if (before !== undefined) await storeManifest(context, options, active);
+  if (before !== undefined) await storeManifest(context, options, deployment, active);
   const attached = { manifest, ...(attachments && { attachments }) };
   if (waits) {
     const action = { kind: 'manifest', ...attached } as const;
@@ -248,7 +248,7 @@ async function signAndSend(
     ...attached,
     approvals,
   });
-  await storeManifest(context, options, manifest);
+  await storeManifest(context, options, deployment, manifest);
   const dealt = dealtSince(before?.recoveryHeader, result.recoveryHeader);
   const directory = options.shares ?? sharesDirectory(context, options, clusterId);
   const shares = await keepShares(directory, dealt, manifest);

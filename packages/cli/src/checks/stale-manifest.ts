@@ -1,20 +1,19 @@
 /** Checks against the cluster's history that a manifest undoes no later decision (I15). */
 import type { Client, Deployment } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
-import type { ValidatedManifest } from '@witan/manifest';
+import { acceptedIn, type ValidatedManifest, type Accepted } from '@witan/manifest';
+import { nodeCrypto } from '@witan/keys';
 import { CliError } from '../errors.ts';
 import { readBase, type ManifestBase } from '../manifests/manifest-base.ts';
-import {
-  acceptedIn,
-  addedBy,
-  describeDowngrade,
-  refuseDowngrades,
-} from '../protections/downgrades.ts';
-import type { Accepted } from '../protections/downgrades.ts';
+import { addedBy, describeDowngrade, refuseDowngrades } from '../protections/downgrades.ts';
+import type { CommandContext } from '../context.ts';
 import type { Review } from '../protections/review.ts';
+import { refuseLastGenerations } from './last-generation.ts';
+import { removalsOf, type Asked } from './removals.ts';
 
 /** A manifest that an owner is about to sign. */
 export interface Proposed {
+  readonly context: CommandContext;
   readonly client: Client;
   readonly deployment: Deployment;
   readonly manifest: ValidatedManifest;
@@ -30,15 +29,16 @@ const STALE =
 /**
  * @param options the manifest's file, and the transition that the signer has chosen to replace
  * @returns the review, with a line for each owner or build that returns
- * @throws CliError CLI_TRANSITION_STALE, CLI_DOWNGRADE_REFUSED; ClientError
+ * @throws CliError CLI_TRANSITION_STALE, CLI_DOWNGRADE_REFUSED, CLI_PODS_TOO_OLD; ClientError
  */
 export async function checkAgainstHistory(
   review: Review,
-  { client, deployment, manifest, file = manifest }: Proposed,
+  { context, client, deployment, manifest, file = manifest }: Proposed,
   options: { readonly manifest?: string; readonly previous?: string },
 ): Promise<Review> {
   if (deployment.kind === 'founded' || deployment.manifest.digest === manifest.digest)
     return review;
+  await refuseLastGenerations({ context, client, deployment }, manifest);
   const active = deployment.manifest;
   const recorded = options.manifest === undefined ? undefined : await readBase(options.manifest);
   const base = recorded?.manifest === file.digest ? recorded : undefined;
@@ -47,7 +47,7 @@ export async function checkAgainstHistory(
     const newest = { latestTransition: deployment.transitionHash };
     throw new CliError('CLI_TRANSITION_STALE', STALE, { fields: { ...fields, ...newest } });
   }
-  const returning = await returningIn(client, active, manifest);
+  const returning = await returningIn({ context, client, deployment }, manifest);
   const textOf = ({ name }: Accepted): string => `${name} was removed, and is accepted again`;
   if (base?.allowDowngrade === false) {
     // With the same images, only a pod's size has changed back, which is measured too.
@@ -71,20 +71,26 @@ async function isCurrent(
   return !history.transitions.some(({ manifestDigest }) => drafts.has(manifestDigest));
 }
 
-async function returningIn(
-  client: Client,
-  active: ValidatedManifest,
-  next: ValidatedManifest,
-): Promise<readonly Accepted[]> {
-  const added = addedBy(active, next);
-  if (added.size === 0) return [];
-  const formers = await client.getManifests();
-  const accepted = formers.map(acceptedIn);
-  return [...added].flatMap(([id, item]) => {
-    if (!accepted.some((one) => one.has(id))) return [];
-    const isOfWorkloads = item.kind === 'guest-image' || item.kind === 'gpu-firmware';
-    return isOfWorkloads && !wasReplaced(id, formers) ? [] : [item];
-  });
+async function returningIn(asked: Asked, next: ValidatedManifest): Promise<readonly Accepted[]> {
+  const added = [...addedBy(asked.deployment.manifest, next)];
+  const returning: Accepted[] = [];
+  let formers: readonly ValidatedManifest[] | undefined;
+  const byKind = Map.groupBy(added, ([, { kind }]) =>
+    kind === 'owner' || kind === 'coordinator' ? 'removed' : 'replaced',
+  );
+  for (const [kind, items] of byKind) {
+    const { found, needsSearch } = await removalsOf(
+      asked,
+      kind,
+      items.map(([id]) => id),
+    );
+    const searched = needsSearch ? (formers ??= await asked.client.getManifests()) : [];
+    const accepted = searched.map((one) => acceptedIn(one, nodeCrypto));
+    const isFormer = (id: string): boolean =>
+      accepted.some((one) => one.has(id)) && (kind === 'removed' || wasReplaced(id, searched));
+    for (const [id, item] of items) if (found.has(id) || isFormer(id)) returning.push(item);
+  }
+  return returning;
 }
 
 /**
@@ -99,7 +105,7 @@ function wasReplaced(id: string, manifests: readonly ValidatedManifest[]): boole
   for (const { workloads } of manifests) {
     const uses = new Map<string | undefined, boolean>();
     for (const [name, own] of Map.groupBy(workloads, ([, one]) => one.application)) {
-      const isUsed = acceptedIn({ coordinators: [], workloads: new Map(own) }).has(id);
+      const isUsed = acceptedIn({ coordinators: [], workloads: new Map(own) }, nodeCrypto).has(id);
       if (isUsed && (name === undefined ? !later.get(name) : later.get(name) === false))
         return true;
       uses.set(name, isUsed);

@@ -6,7 +6,6 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { wantedConfigDigest, type ReferenceValues } from '@witan/attestation';
 import { CodedError, fieldsOf, fromUtf8, LruMap } from '@witan/core';
 import { rulesOf, type Rules } from '@witan/kubernetes';
 import {
@@ -132,11 +131,7 @@ function digestOf(bytes: Uint8Array): string {
   return createHash('sha256').update(bytes).digest('hex');
 }
 
-/** SHA-256 of the initdata that reference values expect. TDX pads it with zeros. */
-export function configurationOf(values: ReferenceValues): string {
-  const digest = wantedConfigDigest(values);
-  return /^0*$/.test(digest.slice(64)) ? digest.slice(0, 64) : digest;
-}
+export { configurationOf } from '@witan/manifest';
 
 /** Stores Coordinators' initdata where `readDocuments` finds it for the file `beside`. */
 export async function writeCoordinatorInitdata(beside: string, content: Uint8Array): Promise<void> {

@@ -10,11 +10,11 @@ import {
   type SnpProduct,
 } from '@witan/attestation';
 import { fieldsOf, printable } from '@witan/core';
+import { nodeCrypto } from '@witan/keys';
+import { acceptedIn, measurementsOf, type Accepted } from '@witan/manifest';
 import { CliError } from '../errors.ts';
-import { configurationOf } from './documents.ts';
-import { firmwareOf } from './gpu-items.ts';
 import { driversOf } from './platform-items.ts';
-import { COORDINATORS, subjectsOf, type Guests } from './subjects.ts';
+import { subjectsOf, type Guests } from './subjects.ts';
 
 /** Whether a field's new value accepts something that its old value refused. */
 type IsLooser = (before: unknown, after: unknown, products: readonly SnpProduct[]) => boolean;
@@ -153,47 +153,10 @@ function textOf(value: unknown): string {
   return value === undefined ? 'unset' : JSON.stringify(value).replaceAll('"', '');
 }
 
-/** Something that a manifest accepts, and that owners can remove. */
-export interface Accepted {
-  readonly kind: 'owner' | 'coordinator' | 'guest-image' | 'gpu-firmware';
-  readonly name: string;
-}
-
 /** What `after` accepts and `before` does not, by identity. */
 export function addedBy(before: Guests, after: Guests): ReadonlyMap<string, Accepted> {
-  const known = acceptedIn(before);
-  return new Map([...acceptedIn(after)].filter(([id]) => !known.has(id)));
-}
-
-/** The owners' roles, Coordinator builds, guest images and GPU firmware, by identity. */
-export function acceptedIn(manifest: Guests): ReadonlyMap<string, Accepted> {
-  const accepted = new Map<string, Accepted>();
-  for (const { name, fingerprint, roles } of manifest.owners ?? []) {
-    for (const role of roles) {
-      accepted.set(`${role} ${fingerprint}`, { kind: 'owner', name: `owner ${name} (${role})` });
-    }
-  }
-  for (const [subject, entries] of subjectsOf(manifest)) {
-    const kind = subject === COORDINATORS ? 'coordinator' : 'guest-image';
-    const what = subject === COORDINATORS ? 'Coordinator build' : 'guest image';
-    const configurations = subject === COORDINATORS ? entries.map(configurationOf) : [];
-    for (const digest of [...configurations, ...entries.flatMap(measurementsOf)]) {
-      accepted.set(`${kind} ${digest}`, { kind, name: `${what} ${digest.slice(0, 12)}` });
-    }
-    for (const name of entries.flatMap(firmwareOf))
-      accepted.set(name, { kind: 'gpu-firmware', name });
-  }
-  return accepted;
-}
-
-/** The digests of a guest's firmware, kernel and command line. */
-export function measurementsOf(values: ReferenceValues): readonly string[] {
-  if ('hardware' in values) {
-    const paravisors = values.tee === 'az-snp' ? values.hardware.measurement : values.hardware.mrTd;
-    return [...values.pcrs[4], ...paravisors];
-  }
-  if (values.tee === 'snp') return values.measurement;
-  return [values.mrTd, values.rtmr1, values.rtmr2].flat().filter((digest) => digest !== 'any');
+  const known = acceptedIn(before, nodeCrypto);
+  return new Map([...acceptedIn(after, nodeCrypto)].filter(([id]) => !known.has(id)));
 }
 
 /** A line for signers. Names are the proposer's, and cannot forge a line. */

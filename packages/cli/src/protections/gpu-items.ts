@@ -1,7 +1,7 @@
 /** What one entry of reference values, and the policy that it pins, say about GPUs. */
-import type { GpuFirmware, GpuReferenceValues, ReferenceValues } from '@witan/attestation';
-import { toHex, utf8 } from '@witan/core';
+import type { GpuFirmware, GpuReferenceValues } from '@witan/attestation';
 import { nodeCrypto } from '@witan/keys';
+import { firmwareNameOf } from '@witan/manifest';
 import { currentPod } from './conditions.ts';
 import type { Initdata } from './documents.ts';
 import { evidencePortOf, when, type Items, type Statement } from './items.ts';
@@ -59,16 +59,7 @@ export function summaryOfGpus({ drivers, vbios, ...rest }: GpuReferenceValues): 
   return { ...rest, drivers: drivers.map(nameOf), vbios: vbios.map(nameOf) };
 }
 
-/** Identifies each driver and VBIOS that an entry accepts. */
-export function firmwareOf({ gpus }: ReferenceValues): readonly string[] {
-  const all = gpus === undefined ? [] : [...gpus.drivers, ...gpus.vbios];
-  return all.map((one) => `GPU firmware ${nameOf(one)}`);
-}
-
-function nameOf({ model, version, measurements }: GpuFirmware): string {
-  const digest = toHex(nodeCrypto.hash('sha256', utf8(JSON.stringify(measurements))));
-  return `${model} ${version} (measurements sha256:${digest})`;
-}
+const nameOf = (one: GpuFirmware): string => firmwareNameOf(one, nodeCrypto);
 
 function releases(list: readonly GpuFirmware[]): string {
   return [...new Set(list.map(({ model, version }) => `${model} ${version}`))].join(' or ');

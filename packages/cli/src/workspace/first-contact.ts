@@ -80,8 +80,13 @@ export async function trustByOwnKey(
   const named = namedCluster(options);
   const expected = named === undefined ? {} : { clusterId: named };
   const unpinned = await connect(context, options, claimed, expected, memoryFloorStore());
-  const { transitions } = (await unpinned.getHistory()).history;
-  const manifest = approvedManifest(transitions, await unpinned.getManifests(), fingerprints);
+  const { transitions } = (await unpinned.getHistory({ recent: true })).history;
+  const last = transitions.findLast(({ approvals }) =>
+    approvals.some(({ ownerFingerprint }) => fingerprints.includes(ownerFingerprint)),
+  );
+  // The manifest before the owner's last approval lists the key.
+  const manifests = last ? await unpinned.getManifests({ from: last.generation - 1 }) : [];
+  const manifest = approvedManifest(transitions, manifests, fingerprints);
   unpinned.close();
   const clusterId = named ?? transitions[0]?.clusterId;
   if (manifest === undefined || clusterId === undefined) {
@@ -125,6 +130,8 @@ export function approvedManifest(
     (one) => countApprovals({ ...mine, threshold: 1 }, one, nodeCrypto) > 0,
   );
   const [first, ...later] = start === -1 ? [] : transitions.slice(start);
+  // No hash links the transitions across a gap.
+  if (first && transitions.at(-1)?.generation !== first.generation + later.length) return undefined;
   let trusted = first && byDigest.get(first.manifestDigest);
   for (const transition of later) {
     if (trusted === undefined) return undefined;

@@ -641,3 +641,48 @@ it('gives 100 applications virtual addresses that are unique and never change', 
   const again = withApplication(rest, 'app547', { part: partOf(manifest, 'app547') });
   expect(again).toBe(rest);
 });
+
+describe('after the manifests were pruned (I15, I17)', () => {
+  const keys = { secrets: 'token' };
+  async function forget(): Promise<void> {
+    Object.assign(test.fixture.cluster, { recordsRemovals: true, manifestsKept: 1 });
+    await rm(path('config', 'manifests'), { recursive: true });
+  }
+
+  it('recorded removals stop an old copy, a retired image and an heir', async () => {
+    await deploy('shop', pod('web', 1, keys));
+    await test.desk.write('old.json', fromUtf8(active().bytes));
+    await writeValues({ measurement: ['cd'.repeat(48)] });
+    await deploy('shop-2', pod('web', 2, keys));
+    expect(await sign('application', 'retire', 'shop')).toMatchObject(OK);
+    await forget();
+    expect(await test.set('old.json')).toMatchObject({ stderr: saying('earlier generation') });
+    await writeValues();
+    expect(await deploy('blog', pod('blog'))).toMatchObject({ stderr: saying('was retired in') });
+    expect(await sign('application', 'remove', 'shop', '--yes')).toMatchObject(OK);
+    await forget();
+    expect(await deploy('blog-2', pod('web', 1, keys))).toMatchObject({
+      stderr: saying('workload web of generation'),
+    });
+  });
+
+  it('a cluster without them says so, and the CLI reuses its files', async () => {
+    const { cluster } = test.fixture;
+    await deploy('shop', pod('web'));
+    await deploy('wiki', pod('wiki'));
+    cluster.manifestsKept = 1;
+    cluster.skip(8192);
+    expect(await deploy('blog', pod('blog', 1, keys))).toMatchObject({
+      code: 0,
+      stderr: saying('no record of what was removed'),
+    });
+    const files = await readdir(path('config', 'manifests'));
+    cluster.skip(4095);
+    const [generation, text] = [cluster.manifests.length, fromUtf8(active().bytes)];
+    await deploy('shop-2', pod('web', 2));
+    expect(await readdir(path('config', 'manifests'))).toEqual(files);
+    expect(await read('manifest', '--generation', String(generation))).toMatchObject({
+      stdout: text,
+    });
+  });
+});

@@ -16,8 +16,8 @@ import {
 import { ClientError } from '../errors.ts';
 import { failureOf } from './failures.ts';
 import { fetchNewest } from './history-excerpt.ts';
-import { askAsWorkload } from './history.ts';
-import { followOwners, type AskPage } from '../trust/owner-history.ts';
+import { askAsWorkload, pagesOf } from './history.ts';
+import { followOwners } from '../trust/owner-history.ts';
 import type { Connected } from './stalls.ts';
 
 /** Opens one connection, whose peer has passed the verifier in the options. */
@@ -101,7 +101,7 @@ async function follow(
   { crypto }: AppraisalSettings,
 ): Promise<Approved> {
   const newest = await fetchNewest(connection, Math.max(1, endsAtMs - performance.now()));
-  const pages = pagesOf(connection, endsAtMs);
+  const pages = pagesOf(askAsWorkload, connection, endsAtMs);
   try {
     return await followOwners(known, pages, crypto, newest);
   } catch (error) {
@@ -109,16 +109,4 @@ async function follow(
     // The replica may only be lagging, so ask again with a quorum read.
     return await followOwners(known, pages, crypto);
   }
-}
-
-function pagesOf(connection: Connection, endsAtMs: number): AskPage {
-  return (from, to, withManifests) => {
-    const timeoutMs = endsAtMs - performance.now();
-    if (timeoutMs <= 0) throw new TransportError('CALL_DEADLINE_EXCEEDED');
-    return askAsWorkload(
-      connection,
-      { fromGeneration: BigInt(from), toGeneration: BigInt(to), withManifests },
-      { timeoutMs },
-    );
-  };
 }

@@ -7,11 +7,13 @@ import type { ClusterId, Crypto, Sha256Hex } from '@witan/core';
 import {
   ManifestError,
   NO_TRANSITION,
-  TRANSITIONS_MAX,
+  TRANSITIONS_HELD_MAX,
   checkHistoryLink,
   checkHistoryPosition,
   checkHistorySignature,
   transitionHash,
+  followsGap,
+  generationsIn,
   type HighWaterMark,
   type HistoryKeys,
   type SignedTransition,
@@ -32,6 +34,7 @@ export class HistoryChain {
   readonly #known: number;
   #head: Sha256Hex;
   #epoch: number;
+  #omittedUpTo: number;
 
   /** @param known absent to begin with the first transition */
   constructor(
@@ -41,8 +44,8 @@ export class HistoryChain {
     known: KnownHistory | undefined,
   ) {
     this.#cluster = cluster;
-    // Copied in one piece, because the hashes of a known part have gaps.
-    this.#hashes = known?.history.hashes.slice() ?? [];
+    this.#hashes = hashesUpTo(known?.history.hashes ?? [], Infinity);
+    this.#omittedUpTo = known?.history.omittedUpTo ?? 0;
     this.#transitions = known?.history.transitions.slice() ?? [];
     this.#head = known?.history.head ?? NO_TRANSITION;
     this.#epoch = known?.epoch ?? 0;
@@ -56,12 +59,18 @@ export class HistoryChain {
     return this.#hashes.length + 1;
   }
 
+  /** Accepts gaps up to a generation, which the result then reports. */
+  omit(upTo: number): void {
+    this.#omittedUpTo = Math.max(this.#omittedUpTo, upTo);
+  }
+
   /** @throws ManifestError with one of the HISTORY_ codes; ClientError CLIENT_HISTORY_FORKED */
   add(signed: SignedTransition): void {
-    const { next } = this;
     const { transition } = signed;
-    if (next > TRANSITIONS_MAX) {
-      const fields = { path: 'transitions', expected: TRANSITIONS_MAX, found: next };
+    const isAfterGap = followsGap(transition, this.next, this.#omittedUpTo);
+    const next = isAfterGap ? transition.generation : this.next;
+    if (this.#transitions.length >= TRANSITIONS_HELD_MAX) {
+      const fields = { path: 'transitions', expected: TRANSITIONS_HELD_MAX, found: 'more' };
       throw new ManifestError('HISTORY_TOO_LONG', fields);
     }
     checkHistoryPosition(transition, next, { clusterId: this.#cluster, epoch: this.#epoch });
@@ -71,10 +80,10 @@ export class HistoryChain {
     if (found !== this.#head && next === this.#known + 1 && next > 1) {
       refuseBelow({ kind: 'fork', expected: this.#head, found });
     }
-    checkHistoryLink(transition, this.#head);
+    if (!isAfterGap) checkHistoryLink(transition, this.#head);
     this.#epoch = transition.epoch;
     this.#head = transitionHash(transition, this.#crypto);
-    this.#hashes.push(this.#head);
+    this.#hashes[next - 1] = this.#head;
     this.#transitions.push(transition);
   }
 
@@ -100,8 +109,19 @@ export class HistoryChain {
     const isOfIt = ({ generation }: Transition): boolean => generation <= newest;
     return {
       transitions: this.#transitions.filter(isOfIt),
-      hashes: this.#hashes.slice(0, newest),
+      hashes: hashesUpTo(this.#hashes, newest),
       head,
+      ...(this.#omittedUpTo > 0 && { omittedUpTo: this.#omittedUpTo }),
     };
   }
+}
+
+/** As `slice`, which would visit every hole. */
+function hashesUpTo(hashes: readonly Sha256Hex[], last: number): Sha256Hex[] {
+  const copy: Sha256Hex[] = [];
+  for (const generation of generationsIn({ hashes })) {
+    const hash = hashes[generation - 1];
+    if (hash !== undefined && generation <= last) copy[generation - 1] = hash;
+  }
+  return copy;
 }

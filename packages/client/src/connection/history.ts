@@ -11,6 +11,7 @@ import {
   transitionHash,
   verifyRecoveries,
   verifyRecoveriesOf,
+  TRANSITIONS_KEPT,
   type Floor,
   type HighWaterMark,
   type VerifiedHistory,
@@ -21,20 +22,21 @@ import {
   WorkloadService,
   type GetHistoryRequestSchema,
   type GetHistoryResponse,
-  type GetHistoryResponse_Record as WireRecord,
 } from '@witan/protocol';
 import type { MessageInitShape } from '@bufbuild/protobuf';
+import { TransportError } from '@witan/transport';
 import type { AnswerAnchors, Anchors } from './anchors.ts';
 import type { Attempt, Connection } from './connector.ts';
 import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { ClientError } from '../errors.ts';
 import { HistoryChain } from './history-chain.ts';
 import { canGoOn, type KnownHistory } from './known-history.ts';
+import type { AskPage } from '../trust/owner-history.ts';
 import { refuseBelow } from '../trust/refuse-below.ts';
 import type { VerifiedPart } from '../store/verified-part.ts';
 import { markFromWire, recoveryFromWire, transitionFromWire } from '../wire.ts';
 
-/** The whole history with the state that vouches for it. */
+/** The history with the state that vouches for it. */
 export interface FetchedHistory {
   /** If it continues from `since`, it has gaps as in `KnownHistory`. */
   readonly history: VerifiedHistory;
@@ -57,6 +59,8 @@ export interface HistoryRequest {
   readonly follows: boolean;
   /** The part that need not be fetched and verified again, if any. */
   readonly known?: KnownHistory;
+  /** Fetches every retained transition, and not only the recent ones and the milestones. */
+  readonly isWhole?: boolean;
 }
 
 /** Sends the history request. Owners and initializers use different services for it. */
@@ -68,20 +72,32 @@ export type AskHistory = (
 
 /** Asks as an owner. */
 export const askAsOwner: AskHistory = (connection, request, options) =>
-  connection.unary(UserService.method.getHistory, request, options);
+  connection.unary(UserService.method.getHistory, { ...request, acceptsGaps: true }, options);
 
 /** Asks as an attested workload. */
 export const askAsWorkload: AskHistory = async (connection, request, options) => {
   const { method } = WorkloadService;
-  const { history } = await connection.unary(method.followHistory, { asked: request }, options);
+  const asked = { ...request, acceptsGaps: true };
+  const { history } = await connection.unary(method.followHistory, { asked }, options);
   if (history !== undefined) return history;
   throw new ClientError('CLIENT_ANSWER_MALFORMED', { part: 'history' });
 };
 
-const BY_OWNER: HistoryRequest = { ask: askAsOwner, follows: false };
+/** Requests pages until a deadline on the monotonic clock. */
+export function pagesOf(ask: AskHistory, connection: Connection, endsAtMs: number): AskPage {
+  return (from, to, withManifests, recent = 0) => {
+    const timeoutMs = endsAtMs - performance.now();
+    if (timeoutMs <= 0) throw new TransportError('CALL_DEADLINE_EXCEEDED');
+    return ask(
+      connection,
+      { fromGeneration: BigInt(from), toGeneration: BigInt(to), withManifests, recent },
+      { timeoutMs },
+    );
+  };
+}
 
 /**
- * Fetches the whole history, or the part after the known one, from one replica. Verifies every
+ * Fetches the history, or the part after the known one, from one replica. Verifies every
  * link, signature and recovery, the high-water mark, and that it contains the known state.
  *
  * @throws ClientError; RemoteError, TransportError
@@ -90,9 +106,11 @@ export async function fetchHistory(
   attempt: Attempt,
   anchors: Anchors,
   settings: AppraisalSettings,
-  request: HistoryRequest = BY_OWNER,
+  request: HistoryRequest,
 ): Promise<FetchedHistory> {
-  const { ask, follows, known } = request;
+  const { follows, known, isWhole = false } = request;
+  const recent = isWhole ? 0 : TRANSITIONS_KEPT;
+  const ask: AskHistory = (to, range, options) => request.ask(to, { ...range, recent }, options);
   const { floor } = anchors.known;
   const { connection, timeoutMs } = attempt;
   const from = BigInt((known?.history.hashes.length ?? 0) + 1);
@@ -106,10 +124,10 @@ export async function fetchHistory(
   const mark = anchors.check(vouched, floor, follows ? keys : undefined);
   const seen = floor ?? anchors.knownOf(clusterId).floor;
   if (known !== undefined && !canGoOn(known, keys, seen, crypto)) {
-    return fetchHistory(attempt, anchors, settings, { ask, follows });
+    return fetchHistory(attempt, anchors, settings, { ask: request.ask, follows, isWhole });
   }
   const chain = new HistoryChain(clusterId, keys, crypto, known);
-  await readRecords(attempt, ask, chain, wire.records, mark.generation);
+  await readRecords(attempt, ask, chain, wire, mark.generation);
   const history = chain.upTo(mark);
   const recoveries = wire.recoveries.map(recoveryFromWire);
   const recovered = verified(() => verifyRecoveriesOf(history, recoveries, mark, keys, crypto));
@@ -135,7 +153,7 @@ export interface RecoveriesRequest {
 
 /**
  * Fetches and verifies the recoveries up to a response's epoch, and checks that the history has the
- * floor's transition. It takes one small request, however long the history is.
+ * floor's transition, unless that was pruned. It takes one request, however long the history is.
  *
  * @throws ClientError; RemoteError, TransportError
  */
@@ -151,7 +169,8 @@ export async function fetchRecoveries(
   const { historyPublicKey } = wire;
   const mark = markFromWire(wire.highWaterMark);
   anchors.check({ clusterId, historyPublicKey, mark }, signed.mark);
-  if (floor !== undefined && floor.generation > 0) {
+  const isPruned = wire.records.length === 0 && at <= wire.omittedUpTo;
+  if (floor !== undefined && floor.generation > 0 && !isPruned) {
     const { transition } = transitionFromWire(wire.records[0]?.transition);
     const [expected, found] = [floor.transitionHash, transitionHash(transition, crypto)];
     if (found !== expected) refuseBelow({ kind: 'fork', expected, found });
@@ -169,7 +188,11 @@ export async function fetchRecoveries(
 }
 
 /** @throws ManifestError */
-function keysOf(wire: GetHistoryResponse, clusterId: ClusterId, crypto: Crypto): HistoryKeys {
+export function keysOf(
+  wire: GetHistoryResponse,
+  clusterId: ClusterId,
+  crypto: Crypto,
+): HistoryKeys {
   const { seedLinks, foundingPublicKey, historyPublicKey } = wire;
   if (seedLinks.length === 0) return HistoryKeys.single(historyPublicKey);
   const links = seedLinks.slice(0, SEEDS_MAX + 1).map(decodeSeedLink);
@@ -192,24 +215,26 @@ async function readRecords(
   { connection, timeoutMs }: Attempt,
   ask: AskHistory,
   chain: HistoryChain,
-  first: readonly WireRecord[],
+  first: GetHistoryResponse,
   to: number,
 ): Promise<void> {
   const endsAtMs = performance.now() + timeoutMs;
   let page = first;
-  while (page.length > 0) {
-    const signed = page.map(({ transition }) => transitionFromWire(transition));
+  for (;;) {
+    chain.omit(Number(page.omittedUpTo));
+    const signed = page.records.map(({ transition }) => transitionFromWire(transition));
     verified(() => {
       for (const one of signed) chain.add(one);
     });
-    if (chain.next > to) return;
+    if (chain.next > to || signed.length === 0) return;
     const range = { fromGeneration: BigInt(chain.next), toGeneration: BigInt(to) };
     const left = { timeoutMs: Math.max(1, endsAtMs - performance.now()) };
-    ({ records: page } = await ask(connection, range, left));
+    page = await ask(connection, range, left);
   }
 }
 
-function verified<Value>(verify: () => Value): Value {
+/** @throws ClientError CLIENT_HISTORY_INVALID in place of a ManifestError */
+export function verified<Value>(verify: () => Value): Value {
   try {
     return verify();
   } catch (cause) {

@@ -3,6 +3,9 @@ import type { Crypto, Sha256Hex } from '@witan/core';
 import {
   manifestDigest,
   transitionHash,
+  checkHistorySignature,
+  generationsIn,
+  GENERATION_MAX,
   type ValidatedManifest,
   type VerifiedHistory,
 } from '@witan/manifest';
@@ -11,8 +14,8 @@ import type { Attempt } from '../connection/connector.ts';
 import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { readManifest } from './deployment.ts';
 import { ClientError } from '../errors.ts';
-import { askAsOwner, type AskHistory } from '../connection/history.ts';
-import { transitionFromWire } from '../wire.ts';
+import { askAsOwner, keysOf, verified, type AskHistory } from '../connection/history.ts';
+import { transitionFromWire, markFromWire } from '../wire.ts';
 
 /** The first and the last generation; by default, those of the whole history. */
 export interface GenerationRange {
@@ -37,12 +40,11 @@ export function fetchManifests(
   history: Pick<VerifiedHistory, 'hashes'>,
   found: ManifestsOfHistory,
   settings: AppraisalSettings,
-  oldest?: number,
 ): Promise<void> {
   return fetchManifestParts(attempt, history, found, settings, {
     ask: askAsOwner,
     read: readManifest,
-    oldest,
+    oldest: undefined,
   });
 }
 
@@ -62,7 +64,8 @@ export async function fetchManifestParts<Part>(
   { ask, read, oldest = 1 }: Reading<Part>,
 ): Promise<void> {
   const endsAtMs = performance.now() + timeoutMs;
-  for (let generation = hashes.length; generation >= oldest; generation -= 1) {
+  for (const generation of generationsIn({ hashes }).toReversed()) {
+    if (generation < oldest) return;
     const hash = hashes[generation - 1];
     if (hash === undefined || found.has(hash)) continue;
     const number = BigInt(generation);
@@ -80,6 +83,47 @@ export async function fetchManifestParts<Part>(
     refuseOther(check, transition.manifestDigest, manifestDigest(bytes, crypto));
     found.set(hash, read(bytes, crypto));
   }
+}
+
+/**
+ * Fetches manifests without the history, newest first, until one is not retained. Each transition
+ * is signed by the history key of its time, and linked to the next one or to the mark.
+ *
+ * @param attempt guarded, so that the marks and keys of its responses are verified
+ * @throws as `fetchManifestParts`
+ */
+export async function fetchManifestRange(
+  { connection, timeoutMs }: Attempt,
+  { from = 1, to = Infinity }: GenerationRange,
+  { crypto }: AppraisalSettings,
+): Promise<ValidatedManifest[]> {
+  const endsAtMs = performance.now() + timeoutMs;
+  const ask = (at: number) =>
+    askAsOwner(
+      connection,
+      { fromGeneration: BigInt(at), toGeneration: BigInt(at), withManifests: true },
+      { timeoutMs: Math.max(1, endsAtMs - performance.now()) },
+    );
+  const state = await ask(GENERATION_MAX + 1);
+  const { mark } = markFromWire(state.highWaterMark);
+  const keys = verified(() => keysOf(state, mark.clusterId, crypto));
+  let hash = to >= mark.generation ? mark.transitionHash : undefined;
+  const manifests: ValidatedManifest[] = [];
+  for (let at = Math.min(to, mark.generation); at >= Math.max(1, from); at -= 1) {
+    const [record] = (await ask(at)).records;
+    if (record === undefined || record.manifest.byteLength === 0) break;
+    const signed = transitionFromWire(record.transition);
+    const { transition } = signed;
+    const check = `manifest of generation ${at}`;
+    refuseOther(check, String(at), String(transition.generation));
+    verified(() => checkHistorySignature(signed, keys, crypto));
+    if (hash !== undefined) refuseOther(check, hash, transitionHash(transition, crypto));
+    hash = transition.previous;
+    const bytes = await unpackManifest(record.manifest);
+    refuseOther(check, transition.manifestDigest, manifestDigest(bytes, crypto));
+    manifests.push(readManifest(bytes, crypto));
+  }
+  return manifests;
 }
 
 function refuseOther(check: string, expected: string, found: string): void {

@@ -7,7 +7,7 @@ import type { ClusterId } from '@witan/core';
 import {
   compareRecoveriesToFloor,
   compareToFloor,
-  TRANSITIONS_MAX,
+  GENERATION_MAX,
   type Floor,
   type VerifiedRecoveries,
 } from '@witan/manifest';
@@ -21,7 +21,7 @@ import { fetchRecoveries, type AskHistory } from '../connection/history.ts';
 import { refuseBelow } from '../trust/refuse-below.ts';
 import { ruleOf, stateFieldsOf, type StateFields } from './response-rules.ts';
 import { rootLinksFromWire } from '../trust/root-links.ts';
-import { followSeeds, mayBeLaterKey } from './seed-links.ts';
+import { followSeeds, mayBeLaterKey, type KnownApprovers } from './seed-links.ts';
 import { clusterIdFromWire, markFromWire } from '../wire.ts';
 
 /** A state that a quorum has confirmed, and that continues from the floor. */
@@ -47,20 +47,27 @@ interface Run {
 
 /** A page of the history that has a mark but no records. */
 export const EMPTY_PAGE: { readonly fromGeneration: bigint } = {
-  fromGeneration: BigInt(TRANSITIONS_MAX + 1),
+  fromGeneration: BigInt(GENERATION_MAX + 1),
 };
 
 export class ResponseGuard {
   readonly #anchors: Anchors;
   readonly #settings: AppraisalSettings;
   readonly #ask: AskHistory;
+  readonly #approvers: KnownApprovers | undefined;
   /**
    * A mark names its epoch, but not the recovery that began it, and a host can recover the same
    * disks twice. A replica cannot change sides within an epoch, so each connection is asked once.
    */
   readonly #recovered = new WeakMap<Connection, VerifiedRecoveries>();
 
-  constructor(anchors: Anchors, settings: AppraisalSettings, ask: AskHistory) {
+  constructor(
+    anchors: Anchors,
+    settings: AppraisalSettings,
+    ask: AskHistory,
+    approvers?: KnownApprovers,
+  ) {
+    this.#approvers = approvers;
     this.#anchors = anchors;
     this.#settings = settings;
     this.#ask = ask;
@@ -254,7 +261,13 @@ export class ResponseGuard {
         const follow = mayBeLaterKey(error) ? followSeeds : followAcceptedLoss;
         if (!(mayBeLaterKey(error) || mayBeAcceptedLoss(error)) || tried.has(follow)) throw error;
         tried.add(follow);
-        const isFollowed = await follow(attempt, this.#anchors, this.#settings, this.#ask);
+        const isFollowed = await follow(
+          attempt,
+          this.#anchors,
+          this.#settings,
+          this.#ask,
+          this.#approvers,
+        );
         // A concurrent request may have followed the same loss first.
         if (!isFollowed && this.#anchors.known.lossEpoch === before.lossEpoch) throw error;
       }

@@ -2,13 +2,16 @@
  * Follows history key changes after seed rotations. Each link is signed by the previous key, but a
  * thief of the previous seed could sign one too. So the owners' approval of the next key is also
  * verified, against the manifest of that time, which is reached from the floor by approvals alone.
+ * If those manifests were pruned, the client follows the owner changes from the owners it knows.
  */
-import { bytesEqual, type Crypto, type Sha256Hex } from '@witan/core';
+import { bytesEqual, type Crypto, type Sha256Hex, type ClusterId } from '@witan/core';
 import {
   checkApprovalsOfHistory,
   checkSeedApprovals,
-  ManifestError,
   type ApprovalRules,
+  type FirstOwners,
+  type Floor,
+  type SeedLink,
 } from '@witan/manifest';
 import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
@@ -18,10 +21,16 @@ import { ClientError } from '../errors.ts';
 import {
   askAsWorkload,
   fetchHistory,
+  pagesOf,
+  verified,
   type AskHistory,
   type FetchedHistory,
 } from '../connection/history.ts';
 import { fetchManifestParts } from './manifests.ts';
+import { approversAt, type AskPage } from '../trust/owner-history.ts';
+
+/** The update owners of the last manifest that the client has verified. */
+export type KnownApprovers = (cluster: ClusterId) => Promise<FirstOwners | undefined>;
 
 /** Whether a response may have been rejected only because the history key was rotated. */
 export function mayBeLaterKey(error: unknown): boolean {
@@ -43,6 +52,7 @@ export async function followSeeds(
   anchors: Anchors,
   settings: AppraisalSettings,
   ask: AskHistory,
+  knownApprovers?: KnownApprovers,
 ): Promise<boolean> {
   const fetched = await fetchHistory(attempt, anchors, settings, { ask, follows: true });
   const { clusterId } = fetched.answer;
@@ -63,19 +73,55 @@ export async function followSeeds(
   );
   // Seed n has the key at index n-1. Seeds after the pinned key must be verified.
   const seeds = unchecked.seeds.filter((number) => number > seen + 1);
-  if (floor === undefined || generations.length + seeds.length > 0) {
-    const expected = 'a floor, and approvals of all links and manifests since';
-    const missing = [...generations.map((number) => `generation ${number}`), ...seeds];
-    const found = floor === undefined ? 'no floor' : `nothing of ${missing.join(', ')}`;
-    throw new ClientError('CLIENT_SEED_LINK_UNCHECKED', { expected, found });
+  if (floor === undefined) throw uncheckedLink('no floor');
+  const links = fetched.keys.links.slice(seen);
+  const missing = [...generations.map((number) => `generation ${number}`), ...seeds].slice(0, 8);
+  // No hash links the floor to what lies across a gap.
+  const { omittedUpTo = -1 } = fetched.history;
+  if ([floor, ...links].some(({ generation }) => generation <= omittedUpTo))
+    missing.push(`the generations up to ${omittedUpTo}`);
+  if (missing.length > 0) {
+    const approvers = await knownApprovers?.(clusterId);
+    if (approvers === undefined) throw uncheckedLink(`nothing of ${missing.join(', ')}`);
+    const pages = pagesOf(ask, attempt.connection, performance.now() + attempt.timeoutMs);
+    await checkBySuccessors(links, fetched, { floor, approvers }, pages, settings.crypto);
   }
   anchors.follow(clusterId, fetched.keys);
   return true;
 }
 
+/** Checks that the known owners, or their successors, approved each link after the floor. */
+async function checkBySuccessors(
+  links: readonly SeedLink[],
+  { history }: FetchedHistory,
+  known: { readonly floor: Floor; readonly approvers: FirstOwners },
+  ask: AskPage,
+  crypto: Crypto,
+): Promise<void> {
+  let { floor: since, approvers } = known;
+  for (const link of links) {
+    const { clusterId, epoch, generation, previousTransition: transitionHash } = link;
+    if (generation < since.generation || epoch < since.epoch)
+      throw uncheckedLink('a link before the floor');
+    const from = { approvers, clusterId, checkpoint: since, checkpointEpoch: since.epoch };
+    const successors = await approversAt(from, generation, ask, crypto);
+    if (successors === undefined) throw uncheckedLink('no owners');
+    verified(() => checkSeedApprovals([link], history, () => rulesOf(successors), crypto));
+    [since, approvers] = [{ ...since, epoch, generation, transitionHash }, successors];
+  }
+}
+
+function uncheckedLink(found: string): ClientError {
+  const expected = 'a floor, and approvals of all links and manifests since';
+  return new ClientError('CLIENT_SEED_LINK_UNCHECKED', { expected, found });
+}
+
 /** Keeps only the update rule: a manifest can be large, and written for a later version (I14). */
 function rulesIn(manifest: Uint8Array, crypto: Crypto): ApprovalRules {
-  const { approvers } = readApproved(manifest, crypto);
+  return rulesOf(readApproved(manifest, crypto).approvers);
+}
+
+function rulesOf(approvers: FirstOwners | undefined): ApprovalRules {
   return { owners: approvers?.owners ?? [], updateThreshold: approvers?.threshold ?? 0 };
 }
 
@@ -89,14 +135,9 @@ function uncheckedOf(
     const hash = history.hashes[generation - 1];
     return hash === undefined ? undefined : manifests.get(hash);
   };
-  try {
-    return {
-      generations: checkApprovalsOfHistory(history, manifestOf, crypto),
-      seeds: checkSeedApprovals(keys.links, history, manifestOf, crypto),
-      lastNeeded: keys.links.at(-1)?.generation ?? 0,
-    };
-  } catch (cause) {
-    if (!(cause instanceof ManifestError)) throw cause;
-    throw new ClientError('CLIENT_HISTORY_INVALID', { check: cause.code, ...cause.fields }, cause);
-  }
+  return verified(() => ({
+    generations: checkApprovalsOfHistory(history, manifestOf, crypto),
+    seeds: checkSeedApprovals(keys.links, history, manifestOf, crypto),
+    lastNeeded: keys.links.at(-1)?.generation ?? 0,
+  }));
 }

@@ -14,6 +14,7 @@ import { askAsOwner, askAsWorkload } from '../connection/history.ts';
 import type { ClientOptions } from '../options.ts';
 import { ResponseGuard, type CheckedState } from '../responses/response-guard.ts';
 import { recordOf, type SeenManifest } from '../responses/to-record.ts';
+import { readApproved } from '../trust/approved-builds.ts';
 
 const REQUEST_KEY_BYTES = 16;
 
@@ -55,7 +56,11 @@ export class CallRunner {
     this.settings = this.connector.settings;
     this.anchors = new Anchors(options.expected ?? {}, this.settings.crypto);
     const ask = options.prover === undefined ? askAsOwner : askAsWorkload;
-    this.guard = new ResponseGuard(this.anchors, this.settings, ask);
+    this.guard = new ResponseGuard(this.anchors, this.settings, ask, async (cluster) => {
+      const stored = await options.store?.load(cluster);
+      if (stored === undefined) return options.approvedBuilds?.learnedApprovers;
+      return readApproved(stored.manifest, this.settings.crypto).approvers;
+    });
   }
 
   close(): void {

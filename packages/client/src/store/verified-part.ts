@@ -10,7 +10,7 @@ import {
   type JsonFields,
   type Sha256Hex,
 } from '@witan/core';
-import { TRANSITIONS_MAX } from '@witan/manifest';
+import { GENERATION_MAX, TRANSITIONS_HELD_MAX } from '@witan/manifest';
 import { ClientError } from '../errors.ts';
 
 export interface VerifiedPart {
@@ -66,7 +66,7 @@ export function partFromJson(part: JsonFields): VerifiedPart | undefined {
   const hashes = part.field('hashes');
   const numbered = hashes
     .object()
-    .entries(TRANSITIONS_MAX)
+    .entries(TRANSITIONS_HELD_MAX)
     .map(
       ([number, hash]) => [generationOf(Number(number), hash), sha256Hex(hash.string())] as const,
     );
@@ -75,11 +75,11 @@ export function partFromJson(part: JsonFields): VerifiedPart | undefined {
     hashes: new Map(numbered.toSorted(([left], [right]) => left - right)),
     epoch: epoch(part.field('epoch').integer(0, Number.MAX_SAFE_INTEGER)),
     keys: sha256Hex(part.field('keys').string()),
-    recordedUpTo: part.field('recordedUpTo').integer(0, TRANSITIONS_MAX),
+    recordedUpTo: part.field('recordedUpTo').integer(0, GENERATION_MAX),
   };
 }
 
 function generationOf(number: number, hash: JsonField): number {
-  if (Number.isSafeInteger(number) && number >= 1 && number <= TRANSITIONS_MAX) return number;
+  if (Number.isSafeInteger(number) && number >= 1 && number <= GENERATION_MAX) return number;
   throw hash.invalid('the hash of a generation');
 }

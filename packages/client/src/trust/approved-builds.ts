@@ -24,19 +24,22 @@ export interface Approved {
   readonly approvers?: FirstOwners | undefined;
   /** The history has to contain this transition. */
   readonly checkpoint?: Checkpoint | undefined;
+  /** Later transitions have at least this epoch. */
+  readonly checkpointEpoch?: number | undefined;
   readonly clusterId?: ClusterId | undefined;
 }
 
 export class ApprovedBuilds {
   #known: Approved;
   #needsHistory: boolean;
+  #learnedApprovers: FirstOwners | undefined;
   /** The epoch of the last accepted loss that was followed. */
   #lossEpoch = 0;
   #issued: { readonly tag: string; readonly manifest: Uint8Array } | undefined;
   readonly #listeners = new Set<() => void>();
 
-  constructor({ approvers, checkpoint, clusterId }: ClusterBinding) {
-    this.#known = { coordinators: [], approvers, checkpoint, clusterId };
+  constructor({ approvers, checkpoint, checkpointEpoch, clusterId }: ClusterBinding) {
+    this.#known = { coordinators: [], approvers, checkpoint, checkpointEpoch, clusterId };
     this.#needsHistory = checkpoint !== undefined;
   }
 
@@ -50,6 +53,11 @@ export class ApprovedBuilds {
    */
   get needsHistory(): boolean {
     return this.#needsHistory;
+  }
+
+  /** From the last manifest under the pinned history key. Measured approvers may have left. */
+  get learnedApprovers(): FirstOwners | undefined {
+    return this.#learnedApprovers;
   }
 
   /** The cluster whose owners approved the builds. They must not serve the pod for another one. */
@@ -67,11 +75,18 @@ export class ApprovedBuilds {
   learn(floor: Floor, manifest: Uint8Array, lossEpoch: number = 0): void {
     const { clusterId, generation, transitionHash } = floor;
     const approved = readApproved(manifest, nodeCrypto);
-    const next = { ...approved, clusterId, checkpoint: { generation, transitionHash } };
+    const next = {
+      ...approved,
+      clusterId,
+      checkpoint: { generation, transitionHash },
+      checkpointEpoch: floor.epoch,
+    };
     const isAfterLoss = lossEpoch > this.#lossEpoch && floor.epoch >= lossEpoch;
     if (isAfterLoss) this.#lossEpoch = lossEpoch;
     this.advance(next, isAfterLoss);
-    if (this.#known.checkpoint?.transitionHash === transitionHash) this.#needsHistory = false;
+    if (this.#known.checkpoint?.transitionHash !== transitionHash) return;
+    this.#needsHistory = false;
+    this.#learnedApprovers = approved.approvers;
   }
 
   /** Keeps the manifest that came with a pod's credentials, for `confirm`. */

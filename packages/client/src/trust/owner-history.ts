@@ -10,9 +10,11 @@ import {
   countApprovals,
   manifestDigest,
   transitionHash,
-  TRANSITIONS_MAX,
+  GENERATION_MAX,
+  TRANSITIONS_KEPT,
   type Checkpoint,
   type Transition,
+  type FirstOwners,
 } from '@witan/manifest';
 import type { GetHistoryResponse } from '@witan/protocol';
 import { unpackManifest } from '@witan/transport';
@@ -25,7 +27,16 @@ export type AskPage = (
   from: number,
   to: number,
   withManifests: boolean,
+  recent?: number,
 ) => Promise<Pick<GetHistoryResponse, 'records' | 'highWaterMark'>>;
+
+/** Over a longer distance, the transitions in between are not fetched, and may be pruned. */
+const LINKED_MAX = TRANSITIONS_KEPT / 2;
+/** The transitions whose manifests a cluster retains, and the one before them. */
+const WITH_MANIFESTS = 65;
+
+/** What a transition says about its manifest. */
+type Named = Pick<Transition, 'generation' | 'manifestDigest'>;
 
 interface HistoryRecord {
   readonly transition: Transition;
@@ -50,8 +61,8 @@ export async function followOwners(
     ? { ...presented, transition: transitionFromWire(presented.transition).transition }
     : await newestRecord(ask);
   const { clusterId, generation } = newest.transition;
-  if (generation > TRANSITIONS_MAX) {
-    throw unapproved(generation, `at most ${TRANSITIONS_MAX} generations`, 'more');
+  if (generation > GENERATION_MAX) {
+    throw unapproved(generation, `at most ${GENERATION_MAX} generations`, 'more');
   }
   if (clusterId !== (known.clusterId ?? clusterId)) {
     throw new ClientError('CLIENT_OTHER_CLUSTER', {
@@ -70,8 +81,12 @@ export async function followOwners(
       (approvers !== undefined &&
         countApprovals(approvers, transition, crypto) >= approvers.threshold));
 
-  if (checkpoint !== undefined) for await (const _linked of records(false));
-  if (!isApproved(newest.transition)) {
+  const isFar = generation - (checkpoint?.generation ?? 1) > LINKED_MAX;
+  if (checkpoint !== undefined && isFar) await checkPosition(known, newest.transition, ask, crypto);
+  else if (checkpoint !== undefined) for await (const _linked of records(false));
+  if (isFar && !isApproved(newest.transition)) {
+    approvers = await approversAt({ ...known, clusterId }, generation - 1, ask, crypto);
+  } else if (!isApproved(newest.transition)) {
     // The owners have changed. Each approved manifest names those who approve the next ones.
     for await (const record of records(true)) {
       if (record.manifest.byteLength === 0 || !isApproved(record.transition)) continue;
@@ -82,12 +97,89 @@ export async function followOwners(
   if (!isApproved(newest.transition)) {
     throw unapproved(generation, "signatures of this pod's owners or their successors", 'too few');
   }
-  return { ...(await approvedIn(newest, crypto)), checkpoint: head, clusterId };
+  const { checkpointEpoch } = known;
+  return { ...(await approvedIn(newest, crypto)), checkpoint: head, checkpointEpoch, clusterId };
+}
+
+async function checkPosition(
+  known: Approved,
+  newest: Transition,
+  ask: AskPage,
+  crypto: Crypto,
+): Promise<void> {
+  const { generation } = newest;
+  const [record] = (await ask(generation - 1, generation - 1, false)).records;
+  const before = record && transitionFromWire(record.transition).transition;
+  if (isAfter(known, before, newest, crypto)) return;
+  throw unapproved(generation, "a predecessor after this pod's checkpoint", 'another');
+}
+
+/**
+ * Whether the approvals of a transition were given after the checkpoint. A peer can alter the
+ * transition's own generation and epoch, but not those of the predecessor whose hash owners signed.
+ * The epoch rules out a history that was given up before the checkpoint, however long it was.
+ */
+function isAfter(
+  { checkpoint, checkpointEpoch = 1 }: Omit<Approved, 'coordinators'>,
+  before: Transition | undefined,
+  { previous, generation }: Transition,
+  crypto: Crypto,
+): boolean {
+  if (before?.generation !== generation - 1) return false;
+  if (transitionHash(before, crypto) !== previous) return false;
+  if (checkpoint === undefined || previous === checkpoint.transitionHash) return true;
+  return before.generation > checkpoint.generation && before.epoch >= checkpointEpoch;
+}
+
+/**
+ * Follows the owner changes after the checkpoint, without the transitions between them. It fetches
+ * a manifest only when the approvers so far have stopped signing, and one at a time.
+ *
+ * @returns who may approve the successor of generation `last`, as far as the peer shows
+ * @throws as `followOwners`
+ */
+export async function approversAt(
+  known: Omit<Approved, 'coordinators'>,
+  last: number,
+  ask: AskPage,
+  crypto: Crypto,
+): Promise<FirstOwners | undefined> {
+  let { approvers } = known;
+  const approved: Named[] = [];
+  const isApproved = (one: Transition): boolean =>
+    approvers !== undefined && countApprovals(approvers, one, crypto) >= approvers.threshold;
+  const adoptNewest = async (): Promise<void> => {
+    for (const transition of approved.splice(0).toReversed()) {
+      const [record] = (await ask(transition.generation, transition.generation, true)).records;
+      if (record === undefined || record.manifest.byteLength === 0) continue;
+      ({ approvers } = await approvedIn({ transition, manifest: record.manifest }, crypto));
+      return;
+    }
+  };
+  let before: Transition | undefined;
+  for (let next = known.checkpoint?.generation ?? 1; next <= last;) {
+    const { records } = await ask(next, last, false, WITH_MANIFESTS);
+    if (records.length === 0) break;
+    for (const record of records) {
+      const { transition } = transitionFromWire(record.transition);
+      const { clusterId, generation, manifestDigest: digest } = transition;
+      if (generation < next || generation > last)
+        throw unapproved(next, 'its transition or a later one', `generation ${generation}`);
+      const counts = clusterId === known.clusterId && isAfter(known, before, transition, crypto);
+      [before, next] = [transition, generation + 1];
+      if (!counts) continue;
+      const isSigned = isApproved(transition);
+      if (!isSigned) await adoptNewest();
+      if (isSigned || isApproved(transition)) approved.push({ generation, manifestDigest: digest });
+    }
+  }
+  await adoptNewest();
+  return approvers;
 }
 
 async function newestRecord(ask: AskPage): Promise<HistoryRecord> {
-  const { highWaterMark } = await ask(TRANSITIONS_MAX + 1, TRANSITIONS_MAX + 1, false);
-  const generation = Math.min(markFromWire(highWaterMark).mark.generation, TRANSITIONS_MAX);
+  const { highWaterMark } = await ask(GENERATION_MAX + 1, GENERATION_MAX + 1, false);
+  const generation = Math.min(markFromWire(highWaterMark).mark.generation, GENERATION_MAX);
   const [record] = (await ask(generation, generation, true)).records;
   const { transition } = transitionFromWire(record?.transition);
   if (record !== undefined && transition.generation === generation) {
@@ -130,7 +222,7 @@ async function* recordsBetween(
 }
 
 async function approvedIn(
-  { transition, manifest }: HistoryRecord,
+  { transition, manifest }: { readonly transition: Named; readonly manifest: Uint8Array },
   crypto: Crypto,
 ): Promise<Approved> {
   const bytes = await unpackManifest(manifest);

@@ -3,6 +3,7 @@
  */
 import { nodeCrypto } from '@witan/keys';
 import type { Sha256Hex } from '@witan/core';
+import { generationsIn } from '@witan/manifest';
 import { hashOfKeys } from '../connection/known-history.ts';
 import type { VerifiedPart } from '../store/verified-part.ts';
 import { recordedUpTo, type VerifyFacts } from './facts.ts';
@@ -31,8 +32,9 @@ export function partToKeep({ settled, manifests }: VerifyFacts): VerifiedPart | 
     ...changes.slotChanges.map(({ transition }) => transition),
   ]);
   const hashes = new Map<number, Sha256Hex>();
-  for (const [index, hash] of all.slice(0, last).entries()) {
-    if (named.has(hash)) hashes.set(index + 1, hash);
+  for (const generation of generationsIn(history.history)) {
+    const hash = all[generation - 1];
+    if (generation <= last && hash !== undefined && named.has(hash)) hashes.set(generation, hash);
   }
   const keys = hashOfKeys(history.keys, nodeCrypto);
   const judged = { recordedUpTo: recordedUpTo(history, manifests, last) };

@@ -8,6 +8,7 @@ import {
   nextTransition,
   transitionBytes,
   workloadSerial,
+  countApprovals,
   type FirstOwners,
   type ParseManifest,
   type ValidatedManifest,
@@ -30,6 +31,7 @@ import {
   SALTS_SINCE,
   SERIAL_BYTES,
   versionNeeded,
+  PRUNING_SINCE,
   type CommandResult,
   type SetManifestCommand,
 } from '@witan/state-machine';
@@ -167,6 +169,8 @@ async function prepareManifest(
   operation: Operation & { kind: 'set-manifest' },
   options: PreparerOptions,
 ): Promise<Prepared> {
+  const unable = await activatePruning(operation, options);
+  if (unable !== undefined) return answered(options, tooOld(unable));
   let { command, result } = await manifestCommand(operation, options);
   if (!isAccepted(result)) {
     await options.confirm();
@@ -253,6 +257,21 @@ async function preparePlain(
   // Only for a request that would be accepted: only owners may activate a version.
   const lagging = await activateVersion(operation, options);
   return lagging === undefined ? ordered(first, false) : answered(options, tooOld(lagging));
+}
+
+/** A full history refuses every manifest until then. Only owners may activate a version. */
+async function activatePruning(
+  { manifest, approvals }: Operation & { kind: 'set-manifest' },
+  options: PreparerOptions,
+): ReturnType<PreparerOptions['require']> {
+  const { needsPruning, versions, manifest: active, clusterId, head: previous } = options.view;
+  if (!needsPruning || versions.inUse >= PRUNING_SINCE || active === undefined) return undefined;
+  const owners = active.owners.filter(({ roles }) => roles.includes('update'));
+  const threshold = Math.max(1, active.updateThreshold);
+  const manifestDigest = options.parseManifest(manifest).digest;
+  const update = { clusterId, previous, manifestDigest, approvals };
+  const isApproved = countApprovals({ owners, threshold }, update, options.crypto) >= threshold;
+  return isApproved ? await options.require(PRUNING_SINCE) : undefined;
 }
 
 /** @returns a member that is too old for the operation */

@@ -39,3 +39,21 @@ it('counts manifests in, where they were asked for', async () => {
   expect(historyPage(machine, range, BYTES_MAX)).toHaveLength(2);
   expect(historyPage(machine, { ...request, fromGeneration: 9n }, BYTES_MAX)).toEqual([]);
 });
+
+it('omits old transitions on request or once pruned, and tells released clients', async () => {
+  const leader = new LeaderState({}, { wholeUpTo: 68, kept: 64 });
+  const { machine } = leader;
+  const count = (request: object): number =>
+    historyPage(machine, { ...ALL, ...request }, BYTES_MAX).length;
+  while (machine.generation < 68) await leader.must('manifest-set', leader.set({}));
+  expect([count({}), count({ acceptsGaps: true, recent: 5 })]).toEqual([68, 6]);
+  // The history is full, until the leader can activate the state version that prunes it.
+  expect(await leader.set({})).toMatchObject({ code: 'HISTORY_FULL' });
+  leader.supported = 5;
+  while (machine.generation < 72) await leader.must('manifest-set', leader.set({}));
+  expect(count({ acceptsGaps: true })).toBe(65);
+  expect([count({ toGeneration: 1n }), count({ fromGeneration: 9n })]).toEqual([1, 64]);
+  expect(() => count({ fromGeneration: 8n })).toThrow(
+    expect.objectContaining({ code: 'HISTORY_PRUNED' }),
+  );
+});

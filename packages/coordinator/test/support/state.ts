@@ -38,6 +38,7 @@ import {
   type PodInstance,
   type RequestKey,
   type SnapshotOptions,
+  type HistoryRetention,
 } from '@witan/state-machine';
 import { prepareOperation, type Prepared } from '../../src/commands/prepare.ts';
 import type { Operation } from '../../src/commands/operations.ts';
@@ -64,8 +65,8 @@ export class LeaderState {
   spkiSha256: string = '51'.repeat(32);
   readonly options: SnapshotOptions;
 
-  constructor(certificateLimits: Partial<CertificateLimits> = {}) {
-    this.options = { ...parsing, certificateLimits };
+  constructor(certificateLimits: Partial<CertificateLimits> = {}, history?: HistoryRetention) {
+    this.options = { ...parsing, certificateLimits, ...(history && { history }) };
     const incarnation = incarnationId('1'.repeat(64));
     const slot = slotName('witan-0');
     const member = { slot, incarnation, nodeId: nodeIdOf(incarnation), address: 'witan-0:1' };

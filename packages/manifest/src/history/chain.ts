@@ -14,15 +14,28 @@ import {
   type SignedTransition,
   type Transition,
 } from './transition.ts';
+import { GENERATION_MAX } from '../limits.ts';
 
 /** A history whose links, numbers and signatures were checked. */
 export interface VerifiedHistory {
-  /** The transition of generation n is at index n-1. */
+  /** In ascending order. Generation n is at index n-1 unless some are omitted. */
   readonly transitions: readonly Transition[];
-  /** The hash of each transition, at the same index. */
+  /** The hash of generation n is at index n-1. The array has holes where transitions are omitted. */
   readonly hashes: readonly Sha256Hex[];
   /** Hash of the newest; `NO_TRANSITION` for an empty history. */
   readonly head: Sha256Hex;
+  /** Up to this generation there may be only milestones; absent if the history is whole. */
+  readonly omittedUpTo?: number;
+}
+
+/** The generations that have a hash, ascending. Takes no time for the holes. */
+export function generationsIn({ hashes }: Pick<VerifiedHistory, 'hashes'>): number[] {
+  return Object.keys(hashes).map((index) => Number(index) + 1);
+}
+
+/** Whether a transition comes after omitted ones. The first transition is never omitted (I12). */
+export function followsGap({ generation }: Transition, next: number, omittedUpTo: number): boolean {
+  return next > 1 && generation > next && generation <= Math.min(omittedUpTo + 1, GENERATION_MAX);
 }
 
 /**

@@ -8,7 +8,7 @@ import {
   type JsonFields,
   type Sha256Hex,
 } from '@witan/core';
-import { TRANSITIONS_MAX } from '../limits.ts';
+import { GENERATION_MAX } from '../limits.ts';
 import { readFirstOwners, type FirstOwners } from './first-owners.ts';
 
 /** A transition of a cluster's history. */
@@ -27,6 +27,8 @@ export interface ClusterBinding {
   readonly approvers?: FirstOwners;
   /** Only this manifest and its successors approve builds. */
   readonly checkpoint?: Checkpoint;
+  /** The cluster's epoch at the checkpoint, if not the first. Older initializers ignore it. */
+  readonly checkpointEpoch?: number;
 }
 
 /**
@@ -42,19 +44,21 @@ export function readClusterBinding(
   const root = settings.optional('rootCertificatePem');
   const approvers = settings.optional('approvers');
   const checkpoint = settings.optional('checkpoint');
+  const epoch = settings.optional('checkpointEpoch');
   return {
     ...(owners && { firstOwners: readFirstOwners(owners, crypto) }),
     ...(id && { clusterId: clusterId(hexOf(id)) }),
     ...(root && { rootCertificatePem: root.string() }),
     ...(approvers && { approvers: readFirstOwners(approvers, crypto) }),
     ...(checkpoint && { checkpoint: readCheckpoint(checkpoint) }),
+    ...(epoch && { checkpointEpoch: epoch.integer(1, Number.MAX_SAFE_INTEGER) }),
   };
 }
 
 function readCheckpoint(field: JsonField): Checkpoint {
   const object = field.object(['generation', 'transitionHash']);
   return {
-    generation: object.required('generation').integer(1, TRANSITIONS_MAX),
+    generation: object.required('generation').integer(1, GENERATION_MAX),
     transitionHash: sha256Hex(hexOf(object.required('transitionHash'))),
   };
 }

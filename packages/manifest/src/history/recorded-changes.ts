@@ -15,7 +15,7 @@ import { epoch } from '@witan/core';
 import { checkApprovalsAt, type Approval, type ApprovalRules } from '../approvals/approvals.ts';
 import { ManifestError } from '../errors.ts';
 import { ROTATIONS_KEPT_MAX, SLOT_CHANGES_KEPT_MAX } from '../limits.ts';
-import type { VerifiedHistory } from './chain.ts';
+import { generationsIn, type VerifiedHistory } from './chain.ts';
 import type { Recovery } from '../recovery/recovery.ts';
 import { rotationBytes, type RotationStep } from '../approvals/rotation.ts';
 import { slotChangeBytes } from '../approvals/slot-change.ts';
@@ -67,11 +67,15 @@ export function checkRecordedChanges(
   check: ChangesCheck,
 ): number {
   let unchecked = 0;
+  const { history } = check;
+  const generations = new Map(generationsIn(history).map((one) => [history.hashes[one - 1], one]));
   for (const [at, change] of changes.entries()) {
     const path = itemPath(change.kind === 'rotation' ? 'rotations' : 'slotChanges', at);
     checkOrder(change, changes[at - 1], prunedBefore(changes) + at, path);
-    const generation = generationOf(change, check, path);
-    const active = check.manifestOf(generation);
+    const generation = generations.get(change.transition);
+    if (generation === undefined && history.omittedUpTo === undefined)
+      throw offHistory(change, path);
+    const active = generation === undefined ? undefined : check.manifestOf(generation);
     if (active === undefined) unchecked += 1;
     else checkOne(change, active, check, path);
   }
@@ -100,16 +104,9 @@ function checkOrder(
   throw new ManifestError('CHANGE_OUT_OF_ORDER', { path, expected, found });
 }
 
-/** The generation of the manifest that was active for a record. */
-function generationOf(
-  { transition, index }: RecordedChange,
-  { history }: ChangesCheck,
-  path: string,
-): number {
-  const at = history.hashes.indexOf(transition);
-  if (at >= 0) return at + 1;
+function offHistory({ transition, index }: RecordedChange, path: string): ManifestError {
   const fields = { path, expected: 'a transition of the history', found: `${transition} ${index}` };
-  throw new ManifestError('CHANGE_OFF_HISTORY', fields);
+  return new ManifestError('CHANGE_OFF_HISTORY', fields);
 }
 
 function checkOne(

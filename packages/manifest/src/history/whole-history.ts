@@ -106,6 +106,9 @@ export function compareRecoveriesToFloor(
 /**
  * Checks that a verified history contains the client's floor. Detects a fork that comparing two
  * marks cannot: a higher generation that does not build on the floor's transition.
+ *
+ * Only a recovery can fork a history, so `compareRecoveriesToFloor` decides alone if that
+ * transition is omitted. Callers must use both.
  */
 export function compareHistoryToFloor(history: VerifiedHistory, floor: Floor): FloorVerdict {
   if (floor.generation === 0) return { kind: 'ok' };
@@ -115,7 +118,8 @@ export function compareHistoryToFloor(history: VerifiedHistory, floor: Floor): F
   }
   const found = history.hashes[floor.generation - 1];
   if (found === undefined) {
-    const newest = history.transitions.length;
+    const newest = history.hashes.length;
+    if (floor.generation <= Math.min(history.omittedUpTo ?? 0, newest)) return { kind: 'ok' };
     return { kind: 'lower-generation', expected: floor.generation, found: newest };
   }
   if (found !== floor.transitionHash) {

@@ -11,7 +11,7 @@ import {
   SIGNED_TRANSITION_BYTES_MAX,
   transitionBytes,
   transitionHash,
-  TRANSITIONS_MAX,
+  TRANSITIONS_HELD_MAX,
   verifyHistory,
   type Approval,
   type Floor,
@@ -128,7 +128,7 @@ describe('a history', () => {
   it('above the limit is refused before any signature is checked (I10)', () => {
     const [link] = links;
     if (link === undefined) throw new Error('no transition');
-    const long = Array.from({ length: TRANSITIONS_MAX + 1 }, () => link);
+    const long = Array.from({ length: TRANSITIONS_HELD_MAX + 1 }, () => link);
     expect(codeOf(() => verify(long))).toBe('HISTORY_TOO_LONG');
   });
 

@@ -3,7 +3,13 @@
  * show that: only the floor keeper and the owners know of manifests that were set later.
  */
 import type { Crypto } from '@witan/core';
-import { transitionHash, type Floor, type FloorVerdict } from '@witan/manifest';
+import {
+  transitionHash,
+  compareRecoveriesToFloor,
+  transitionAt,
+  type Floor,
+  type FloorVerdict,
+} from '@witan/manifest';
 import type { StateMachine } from '@witan/state-machine';
 import type { Authorisation, RecoveryObstacle } from './decide-recovery.ts';
 import type { KeeperReading } from './floor-keeper.ts';
@@ -11,7 +17,7 @@ import type { KeeperReading } from './floor-keeper.ts';
 /** The parts of a state that are compared with a floor. */
 export type History = Pick<
   StateMachine,
-  'clusterId' | 'transitions' | 'historyKeys' | 'manifestBytes'
+  'clusterId' | 'generation' | 'transitions' | 'recoveries' | 'historyKeys' | 'manifestBytes'
 >;
 
 /** Those who know the newest manifest. */
@@ -55,12 +61,19 @@ function divergence(history: History, floor: Floor, crypto: Crypto): FloorVerdic
   }
   const { generation, transitionHash: expected } = floor;
   if (generation === 0) return undefined;
-  const signed = history.transitions[generation - 1];
-  if (signed === undefined) {
-    return { kind: 'lower-generation', expected: generation, found: history.transitions.length };
+  if (generation > history.generation) {
+    return { kind: 'lower-generation', expected: generation, found: history.generation };
   }
-  const found = transitionHash(signed.transition, crypto);
-  if (found !== expected) return { kind: 'fork', expected, found };
+  const signed = transitionAt(history.transitions, generation);
+  if (signed === undefined) {
+    // The transition was pruned, but only a recovery can have forked the history before it.
+    const recoveries = history.recoveries.map(({ recovery }) => recovery);
+    const verdict = compareRecoveriesToFloor({ recoveries, hashes: [] }, floor, undefined);
+    if (verdict.kind !== 'ok') return verdict;
+  } else {
+    const found = transitionHash(signed.transition, crypto);
+    if (found !== expected) return { kind: 'fork', expected, found };
+  }
   // A thief of a former seed can append transitions and a link to the current seed. Replay detects
   // that by the approvals, but only if the state still has the manifests from the floor on.
   const isRotated = history.historyKeys?.links.some((link) => link.generation > generation);

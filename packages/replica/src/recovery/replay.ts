@@ -3,7 +3,12 @@
  * majority may have stored it, and it may take effect as it would after any election.
  */
 import { generation, type Crypto } from '@witan/core';
-import { checkApprovalsOfHistory, checkSeedApprovals, verifyHistory } from '@witan/manifest';
+import {
+  checkApprovalsOfHistory,
+  checkSeedApprovals,
+  verifyHistory,
+  prunedUpTo,
+} from '@witan/manifest';
 import type { StateMachine, StateMachineOptions } from '@witan/state-machine';
 import {
   applyChange,
@@ -113,7 +118,7 @@ function checkSeeds(machine: StateMachine, options: ReplayOptions): void {
   const { crypto } = options;
   const keys = machine.historyKeys;
   if (keys === undefined || keys.links.length === 0) return;
-  const history = verifyHistory(machine.transitions, keys, crypto);
+  const history = verifyHistory(machine.transitions, keys, crypto, prunedUpTo(machine.transitions));
   const manifestOf = (number: number) => {
     const bytes = machine.manifestBytes(generation(number));
     return bytes === undefined ? undefined : options.machine.parseManifest(bytes);

@@ -2,6 +2,7 @@
 import type { ClusterId, Crypto, Epoch, SlotName } from '@witan/core';
 import type { ParseManifest } from '@witan/manifest';
 import type { MemberInfo } from './tables/members.ts';
+import type { HistoryRetention } from './tables/milestones.ts';
 
 /** The state of a cluster at bootstrap. */
 export interface InitialState {
@@ -26,6 +27,8 @@ export interface StateMachineOptions {
   readonly certificateLimits?: Partial<CertificateLimits>;
   /** The highest state version that this replica supports. Default: `STATE_VERSION`. */
   readonly stateVersion?: number;
+  /** Default: `HISTORY_RETENTION`. */
+  readonly history?: HistoryRetention;
 }
 
 /** Options for reading a snapshot. */

@@ -6,6 +6,7 @@ import {
   MANIFEST_BYTES_MAX,
   SEEDS_MAX,
   WORKLOADS_MAX,
+  RECOVERIES_MAX,
 } from '@witan/manifest';
 import * as limits from '../limits.ts';
 import { transitKeyUsage } from './commands/transit-keys.ts';
@@ -29,6 +30,7 @@ export function usageOf(view: StateView): readonly Usage[] {
   const rows: Record<string, readonly [used: number, limit: number]> = {
     manifest_bytes: [manifest?.bytes.byteLength ?? 0, MANIFEST_BYTES_MAX],
     applications: [manifest?.applications.size ?? 0, APPLICATIONS_MAX],
+    recoveries: [view.recoveries.length, RECOVERIES_MAX],
     workloads: [manifest?.workloads.size ?? 0, WORKLOADS_MAX],
     certificate_records: [view.issuedCount, limits.ISSUED_MAX],
     secret_names: [secrets.size - deleted, IMPORTED_NAMES_MAX],

@@ -69,7 +69,9 @@ export interface StateView {
   readonly generation: Generation;
   /** Hash of the latest transition; `NO_TRANSITION` before the first. */
   readonly head: Sha256Hex;
-  /** The whole history; generation n is at index n-1. */
+  /** Whether another manifest needs the state version that prunes the history. */
+  readonly needsPruning: boolean;
+  /** The retained history, ascending. Find a generation with `transitionAt`. */
   readonly transitions: readonly SignedTransition[];
   /** Hash of the recovery that began this epoch; `NO_TRANSITION` in the first. */
   readonly recoveryHead: Sha256Hex;

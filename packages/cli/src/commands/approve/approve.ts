@@ -217,7 +217,7 @@ async function signAndSend(
   }
   const result = await sendEach(client, change, [approval]);
   for (const one of next && result.inEffect ? [active, next] : [])
-    await storeManifest(given, options, one);
+    await storeManifest(given, options, deployment, one);
   reportGiven(context, [owner.name], change, result);
   // Also stores the new manifest, which is used to verify the Coordinator from now on.
   if (result.inEffect) await keepDealt(context, options, client, deployment);

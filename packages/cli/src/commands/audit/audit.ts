@@ -80,12 +80,12 @@ function approvalOrWithdrawal(leaf: LogLeaf) {
   return [{ action, owner: leaf.owner as string, withdrawn: true, time }];
 }
 
-/** Reads approvals from transitions, which unlike leaves are retained forever. */
+/** Reads approvals from transitions, which are retained independently of leaves. */
 async function approvalsOfHistory(client: Client, generation: number) {
   const { history } = await client.getHistory();
-  const transition = history.transitions[generation - 1];
+  const transition = history.transitions.find((one) => one.generation === generation);
   if (transition === undefined) {
-    const expected = `a generation from 1 to ${history.transitions.length}`;
+    const expected = `a generation from ${(history.omittedUpTo ?? 0) + 1} to ${history.hashes.length}`;
     const fields = { option: '--generation', expected, found: generation };
     throw new CliError('CLI_USAGE', 'the cluster has no manifest of this generation', { fields });
   }
@@ -198,7 +198,7 @@ export async function auditRecoveries(
   options: AuditOptions,
 ): Promise<void> {
   await answer(context, options, ['recovery'], async (client, fetched) => {
-    const { recovered } = await client.getHistory();
+    const { recovered } = await client.getHistory({ recent: true });
     const recoveries = recoveriesOf(recovered);
     const names = await ownerNames(client);
     const leaves = new Set(leavesOf(fetched, 'recovery').map(({ recoveryHash }) => recoveryHash));

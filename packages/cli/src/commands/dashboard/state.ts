@@ -116,7 +116,7 @@ async function confirmedPart(
   const { manifest, mark } = deployment;
   const [{ history, recovered }, pending, rotations, revocations, issued, secrets] =
     await Promise.all([
-      client.getHistory(),
+      client.getHistory({ recent: true }),
       client.getPending().catch(unknownThere),
       client.getRotations().catch(unknownThere),
       client.getRevocations().catch(unknownThere),
@@ -139,11 +139,11 @@ async function confirmedPart(
       return { change: what, approvals, missing: missing.join(', '), id: change.id };
     }),
     history: history.transitions
-      .map((one, index) => ({
+      .map((one) => ({
         generation: String(one.generation),
         time: new Date(one.timeMs).toISOString(),
         'approved by': one.approvals.map((by) => nameOf(by.ownerFingerprint)).join(', '),
-        transition: history.hashes[index] ?? '',
+        transition: history.hashes[one.generation - 1] ?? '',
       }))
       .toReversed()
       .slice(0, HISTORY_SHOWN),

@@ -35,7 +35,12 @@ export interface BindingOptions {
 /** The binding as it is measured. */
 export type BindingSettings = Pick<
   CoordinatorSettings,
-  'firstOwners' | 'clusterId' | 'rootCertificatePem' | 'approvers' | 'checkpoint'
+  | 'firstOwners'
+  | 'clusterId'
+  | 'rootCertificatePem'
+  | 'approvers'
+  | 'checkpoint'
+  | 'checkpointEpoch'
 >;
 
 /** A binding, with what the user has to know about it. */
@@ -82,6 +87,7 @@ export async function chooseBinding(
   const builds = {
     ...(approvers && { approvers }),
     ...(carried?.checkpoint && { checkpoint: carried.checkpoint }),
+    ...(carried?.checkpointEpoch !== undefined && { checkpointEpoch: carried.checkpointEpoch }),
   };
   const transform = (own: BindingSettings): TransformedDeployment =>
     input.transform({ ...own, ...builds });
@@ -94,10 +100,16 @@ export async function chooseBinding(
   if (!refuseRetired && isUnchanged()) return { ...chosen, settings };
   const cluster = await clusterWith(context, options, utf8(former.text), settings.clusterId);
   if (cluster !== undefined) {
-    const { generation, transitionHash } = cluster.floor;
+    const { generation, transitionHash, epoch } = cluster.floor;
     const checkpoint = { generation, transitionHash };
     return {
-      settings: { ...settings, ...pinOf(cluster), approvers: current, checkpoint },
+      settings: {
+        ...settings,
+        ...pinOf(cluster),
+        approvers: current,
+        checkpoint,
+        ...(epoch > 1 && { checkpointEpoch: epoch }),
+      },
       warnings: [],
     };
   }

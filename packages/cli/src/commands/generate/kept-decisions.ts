@@ -1,9 +1,9 @@
 /** Keeps stale input files from undoing what owners decided in the manifest of `--keep` (I15). */
 import { utf8 } from '@witan/core';
-import type { ValidatedManifest } from '@witan/manifest';
+import { measurementsOf, type ValidatedManifest } from '@witan/manifest';
 import { readBase, type ManifestBase } from '../../manifests/manifest-base.ts';
 import { configurationOf } from '../../protections/documents.ts';
-import { loosenedBy, measurementsOf, refuseDowngrades } from '../../protections/downgrades.ts';
+import { loosenedBy, refuseDowngrades } from '../../protections/downgrades.ts';
 import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
 import type { FormerManifest, FormerOptions } from '../../manifests/former-manifest.ts';
 import { parseStored } from '../../manifests/manifest-file.ts';

@@ -23,15 +23,22 @@ export async function history(context: CommandContext, options: HistoryOptions):
     const { history: verified, recovered, simulated } = await client.getHistory();
     const recoveries = recoveriesOf(recovered);
     const nameOf = ownerNames(trust);
-    const all = verified.transitions.map((transition, index) => ({
+    const all = verified.transitions.map((transition) => ({
       generation: transition.generation,
       epoch: transition.epoch,
-      transitionHash: verified.hashes[index] ?? '',
+      transitionHash: verified.hashes[transition.generation - 1] ?? '',
       previous: transition.previous,
       manifestDigest: transition.manifestDigest,
       approvedBy: transition.approvals.map(({ ownerFingerprint }) => ownerFingerprint),
       time: new Date(transition.timeMs).toISOString(),
     }));
+    const { omittedUpTo } = verified;
+    if (omittedUpTo !== undefined) {
+      context.printer.note(
+        `Up to generation ${omittedUpTo}, the cluster retains only the first transition, and ` +
+          'those of owner changes, seed rotations and recoveries.\n',
+      );
+    }
     const changed = await changedGenerations(context, options, client);
     const records = all.filter(({ generation }) => changed?.has(generation) ?? true);
     const rows = records.map((record) => [
@@ -47,7 +54,7 @@ export async function history(context: CommandContext, options: HistoryOptions):
       { ok: true, simulated, transitions: records, recoveries: recoveriesToJson(recoveries) },
       `${simulated ? SIMULATED_WARNING : ''}${table([head, ...rows])}` +
         describeRecoveries(recoveries, nameOf) +
-        'The chain is unbroken and signed by the cluster.\n',
+        `The chain is unbroken${omittedUpTo ? ` after generation ${omittedUpTo}` : ''} and signed by the cluster.\n`,
     );
   } finally {
     client.close();

@@ -19,8 +19,9 @@ export async function manifest(
     const earlier = async (wanted: string) => {
       const history = await openHistory(context, options, client);
       const number = generationIn(history, '--generation', wanted);
+      const found = await manifestAt(history, number);
       const transitionHash = history.hashes[number - 1] ?? '';
-      return { generation: number, transitionHash, manifest: await manifestAt(history, number) };
+      return { generation: number, transitionHash, manifest: found };
     };
     const { generation, transitionHash, ...chosen } =
       options.generation === undefined

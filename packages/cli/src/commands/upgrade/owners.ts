@@ -121,7 +121,8 @@ export class Owners {
     const path = join(this.#options.out, 'proposed-manifest.json');
     await writeOutput({ path, content: next.bytes });
     this.review(state, next, documents);
-    for (const one of [manifest, next]) await storeManifest(this.#context, this.#options, one);
+    for (const one of [manifest, next])
+      await storeManifest(this.#context, this.#options, state.deployment, one);
     const change = manifestChange({ clusterId, previousTransition }, next, manifest);
     await this.#approve(
       state,

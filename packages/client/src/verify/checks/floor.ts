@@ -30,5 +30,8 @@ export function checkFloor({ replicas, settled, before }: VerifyFacts): Outcome 
   const now = `index ${commitIndex}, generation ${generation}`;
   const { floor } = before;
   if (floor === undefined) return passed(`${now}; saved as the new floor`);
-  return passed(`${now}; floor ${floor.commitIndex}, ${floor.generation}`);
+  const isOld =
+    floor.generation > 0 && floor.generation <= (first.history.history.omittedUpTo ?? 0);
+  const how = isOld ? ', checked against the recoveries because of its age' : '';
+  return passed(`${now}; floor ${floor.commitIndex}, ${floor.generation}${how}`);
 }

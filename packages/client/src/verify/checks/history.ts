@@ -21,5 +21,12 @@ export function checkHistory({ settled }: VerifyFacts): Outcome {
   }
   const { history } = first.history;
   const count = history.hashes.length;
-  return passed(`${count} transition${count === 1 ? '' : 's'}, newest ${short(history.head)}`);
+  const { omittedUpTo } = history;
+  const rest =
+    omittedUpTo === undefined
+      ? ''
+      : `; up to generation ${omittedUpTo} only the first, owner changes, seed rotations and recoveries`;
+  return passed(
+    `${count} transition${count === 1 ? '' : 's'}, newest ${short(history.head)}${rest}`,
+  );
 }

@@ -1,7 +1,7 @@
 /** The user service, for owners and operators. Any replica can serve it. */
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { fromHex } from '@witan/core';
-import { encodeRecoveryHeader } from '@witan/manifest';
+import { encodeRecoveryHeader, transitionAt } from '@witan/manifest';
 import {
   UserService,
   type SetManifestRequest,
@@ -24,7 +24,7 @@ import {
   currentView,
   type ServiceContext,
 } from '../context.ts';
-import { historyOf } from '../trust/whole-history.ts';
+import { historyOf, historyPruned } from '../trust/whole-history.ts';
 import { byApprovals } from './manifest-senders.ts';
 import { acceptableAttachments, acceptableManifest, inLargeTurn } from './received-manifests.ts';
 import { acceptable } from '../refusals.ts';
@@ -99,8 +99,8 @@ async function setManifest(
   if (request.noForward) refuseToForward(cluster);
   const { result } = await commit(context, operation, 'manifest-set');
   const view = cluster.state.machine;
-  const signed = view.transitions[result.generation - 1];
-  if (signed === undefined) throw new Error('an applied transition is in the history');
+  const signed = transitionAt(view.transitions, result.generation);
+  if (signed === undefined) throw historyPruned(result.generation);
   context.counters.count('manifests_set');
   return {
     transition: transitionToWire(signed),

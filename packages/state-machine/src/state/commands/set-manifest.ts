@@ -16,8 +16,8 @@ import {
   REVISIONS_SINCE,
   SIGNATURE_BYTES,
   transitionHash,
-  TRANSITIONS_MAX,
   withdrawnWorkloads,
+  removalsBy,
   type Approval,
   type Attached,
   type LeafEvent,
@@ -29,7 +29,7 @@ import { contentOf, refuseWithdrawn } from './approval-content.ts';
 import { refuseLargeWorkload } from './change-secrets.ts';
 import type { DecideContext } from './command-type.ts';
 import type { BootstrapKeys, NewGeneration } from '../tables/ledger.ts';
-import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX } from '../../limits.ts';
+import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX, PRUNING_SINCE } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { changesOwners, OWNER_CHANGES, ownerChangesAfter } from '../tables/owner-changes.ts';
 import { forgetVolumes } from '../tables/erased-volumes.ts';
@@ -41,6 +41,8 @@ import type { StateView } from '../view.ts';
 import { REQUEST_KEY } from '../../encoding/request-key.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
 import { updateCertificates } from '../certificates/update.ts';
+import { milestonesOf } from '../tables/milestones.ts';
+import { REMOVALS } from '../tables/removal-table.ts';
 
 /** The first manifest builds on `NO_TRANSITION`. */
 export interface SetManifestCommand
@@ -66,7 +68,7 @@ export interface ManifestSet {
 export type SetManifestCode =
   /** Too few of the owners in the Coordinators' initdata approved the first manifest. */
   | 'FIRST_OWNERS_DIFFER'
-  /** The history has reached its size limit. */
+  /** The history has reached the limit of the state versions that do not prune it. */
   | 'HISTORY_FULL'
   /** The revisions of all applications would exceed their size limit. */
   | 'REVISIONS_FULL';
@@ -133,8 +135,14 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
         const { ledger, unrenewed, proposals, sections } = state;
         next.revisions.apply(state);
         if (endsGrants && sections.get(GRANTS) !== undefined) sections.set(GRANTS, []);
+        if (state.versions.inUse >= PRUNING_SINCE) {
+          const { crypto } = context;
+          const removals = removalsBy(ledger.manifest ?? next.manifest, next.manifest, crypto);
+          sections.table(REMOVALS).record(generation, [...removals], crypto);
+        }
         updateCertificates(state, context.view, next, (one) => ledger.append(one));
         if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
+        ledger.prune(() => milestonesOf(context.view));
         unrenewed.forget();
         proposals.clear();
         forgetVolumes(state, context.view, timeMs);
@@ -185,15 +193,15 @@ export function refuseUnapproved(
   for (const one of approvals)
     checkApproval(one, content, { ...rules, timeMs, crypto }, 'approvals');
   return (
-    refuseFullHistory(view) ??
     refuseWithdrawn(proposals, approvals, content, crypto) ??
     refuseLargeWorkload(view.secrets, manifest.workloads.values())
   );
 }
 
-function refuseFullHistory({ generation }: StateView): Refused | undefined {
-  if (generation < TRANSITIONS_MAX) return undefined;
-  return refused('HISTORY_FULL', 'transitions', TRANSITIONS_MAX, generation + 1);
+/** Not part of a dry run, because the leader then activates the state version that prunes. */
+function refuseFullHistory({ generation, needsPruning, versions }: StateView): Refused | undefined {
+  if (!needsPruning || versions.inUse >= PRUNING_SINCE) return undefined;
+  return refused('HISTORY_FULL', 'transitions', generation, generation + 1);
 }
 
 /** @throws ManifestError if the manifest or the approvals are invalid */

@@ -1,5 +1,5 @@
 /**
- * The manifest history: all transitions, the latest manifests, and their public keys and
+ * The manifest history: the transitions, the latest manifests, and their public keys and
  * certificates (I6, I8).
  */
 import {
@@ -35,7 +35,7 @@ import {
   SIGNED_RECOVERY_BYTES_MAX,
   SIGNED_TRANSITION_BYTES_MAX,
   transitionHash,
-  TRANSITIONS_MAX,
+  TRANSITIONS_HELD_MAX,
   verifyHistorySlices,
   verifyRecoveries,
   type SignedRecovery,
@@ -46,6 +46,7 @@ import {
 import * as limits from '../../limits.ts';
 import type { StateMachineOptions } from '../options.ts';
 import { NO_SHARES, readShares, writeShares, type GivenShares } from './recovery-shares.ts';
+import { HISTORY_RETENTION, type HistoryRetention } from './milestones.ts';
 
 /** The trust anchors that are set with the first manifest (I8). */
 export interface BootstrapKeys {
@@ -78,9 +79,12 @@ export interface LedgerContext extends StateMachineOptions {
 }
 
 const FIRST_EPOCH = 1;
+/** Pruning runs this often while the kept transitions are replaced once. */
+const PRUNING_STEPS = 16;
 
 export class Ledger {
-  readonly #transitions: SignedTransition[] = [];
+  readonly #retention: HistoryRetention;
+  #transitions: SignedTransition[] = [];
   /** The latest manifests, sorted by generation. */
   readonly #manifestBytes: Map<Generation, Uint8Array> = new Map();
   readonly #recoveries: SignedRecovery[] = [];
@@ -91,12 +95,26 @@ export class Ledger {
   #bootstrap: BootstrapKeys | undefined;
   #shares: GivenShares = NO_SHARES;
 
+  constructor(retention: HistoryRetention = HISTORY_RETENTION) {
+    this.#retention = { ...retention, kept: Math.max(retention.kept, limits.MANIFESTS_KEPT_MAX) };
+  }
+
+  get needsPruning(): boolean {
+    return this.generation >= this.#retention.wholeUpTo;
+  }
+
+  /** The last generation that may have been pruned. */
+  get #prunableUpTo(): number {
+    const { wholeUpTo, kept } = this.#retention;
+    return this.generation > wholeUpTo ? Math.max(0, this.generation - kept) : 0;
+  }
+
   get transitions(): readonly SignedTransition[] {
     return this.#transitions;
   }
 
   get generation(): Generation {
-    return generation(this.#transitions.length);
+    return this.#transitions.at(-1)?.transition.generation ?? generation(0);
   }
 
   get head(): Sha256Hex {
@@ -160,6 +178,16 @@ export class Ledger {
     }
   }
 
+  /** Drops old transitions in batches. Call it after each `append`. */
+  prune(milestones: () => ReadonlySet<number>): void {
+    const last = this.#prunableUpTo;
+    if (last === 0 || this.generation % Math.ceil(this.#retention.kept / PRUNING_STEPS) > 0) return;
+    const needed = milestones();
+    this.#transitions = this.#transitions.filter(
+      ({ transition }) => transition.generation > last || needed.has(transition.generation),
+    );
+  }
+
   /** Replaces the recovery shares after a seed rotation. */
   reshared(shares: GivenShares): void {
     this.#shares = shares;
@@ -197,8 +225,8 @@ export class Ledger {
 
   /** Reads a history. Call `verify` before using it. */
   static *read(reader: CanonicalReader, context: LedgerContext): Slices<Ledger> {
-    const ledger = new Ledger();
-    const transitions = yield* readList(reader, TRANSITIONS_MAX, (from) =>
+    const ledger = new Ledger(context.history);
+    const transitions = yield* readList(reader, TRANSITIONS_HELD_MAX, (from) =>
       decodeSignedTransition(from.bytes(SIGNED_TRANSITION_BYTES_MAX)),
     );
     const newest = transitions.at(-1);
@@ -220,7 +248,7 @@ export class Ledger {
   }
 
   /**
-   * Verifies the links, numbers and signatures of the whole history.
+   * Verifies the links, numbers and signatures of the history.
    *
    * @param links the chain from the first history key to the current one
    */
@@ -232,7 +260,7 @@ export class Ledger {
       return;
     }
     const keys = HistoryKeys.verified(bootstrap, links, clusterId, crypto);
-    const history = yield* verifyHistorySlices(this.#transitions, keys, crypto);
+    const history = yield* verifyHistorySlices(this.#transitions, keys, crypto, this.#prunableUpTo);
     // Checks only positions: approvals cannot be verified against manifests that were pruned.
     checkSeedApprovals(keys.links, history, () => undefined, crypto);
     this.#recoveryHead = verifyRecoveries(this.#recoveries, clusterId, keys, crypto);
@@ -256,7 +284,7 @@ export class Ledger {
       const expected = this.#transitions[position]?.transition.manifestDigest;
       if (manifestDigest(bytes, crypto) !== expected)
         throw badValue('a manifest that does not match its digest');
-      this.#manifestBytes.set(generation(position + 1), bytes);
+      this.#manifestBytes.set(generation(Math.max(0, this.generation - kept) + offset + 1), bytes);
     }
     const active = documents.at(-1);
     assert(active !== undefined, 'a history has a newest manifest');

@@ -347,6 +347,27 @@ export declare type GetHistoryRequest = Message<"witan.user.v1.GetHistoryRequest
    * @generated from field: uint64 to_generation = 3;
    */
   toGeneration: bigint;
+
+  /**
+   * The client reads `omitted_up_to`. Otherwise a range with pruned records is refused.
+   *
+   * @generated from field: bool accepts_gaps = 4;
+   */
+  acceptsGaps: boolean;
+
+  /**
+   * If not 0, omit the records before this many newest ones, except for milestones.
+   *
+   * @generated from field: uint32 recent = 5;
+   */
+  recent: number;
+
+  /**
+   * Also look up these removals.
+   *
+   * @generated from field: witan.user.v1.RemovalsQuery removals = 6;
+   */
+  removals?: RemovalsQuery | undefined;
 };
 
 /**
@@ -354,6 +375,94 @@ export declare type GetHistoryRequest = Message<"witan.user.v1.GetHistoryRequest
  * Use `create(GetHistoryRequestSchema)` to create a new message.
  */
 export declare const GetHistoryRequestSchema: GenMessage<GetHistoryRequest>;
+
+/**
+ * Items that an earlier manifest may have had (packages/manifest, removals.ts).
+ *
+ * @generated from message witan.user.v1.RemovalsQuery
+ */
+export declare type RemovalsQuery = Message<"witan.user.v1.RemovalsQuery"> & {
+  /**
+   * One of REMOVAL_KINDS.
+   *
+   * @generated from field: string kind = 1;
+   */
+  kind: string;
+
+  /**
+   * SHA-256 of each item's identity.
+   *
+   * @generated from field: repeated bytes keys = 2;
+   */
+  keys: Uint8Array[];
+};
+
+/**
+ * Describes the message witan.user.v1.RemovalsQuery.
+ * Use `create(RemovalsQuerySchema)` to create a new message.
+ */
+export declare const RemovalsQuerySchema: GenMessage<RemovalsQuery>;
+
+/**
+ * The recorded removals among the requested items.
+ *
+ * @generated from message witan.user.v1.Removals
+ */
+export declare type Removals = Message<"witan.user.v1.Removals"> & {
+  /**
+   * In the order of the query.
+   *
+   * @generated from field: repeated witan.user.v1.Removals.Removal found = 1;
+   */
+  found: Removals_Removal[];
+
+  /**
+   * Removals up to this generation may be missing.
+   *
+   * @generated from field: uint64 unknown_up_to = 2;
+   */
+  unknownUpTo: bigint;
+};
+
+/**
+ * Describes the message witan.user.v1.Removals.
+ * Use `create(RemovalsSchema)` to create a new message.
+ */
+export declare const RemovalsSchema: GenMessage<Removals>;
+
+/**
+ * One removal.
+ *
+ * @generated from message witan.user.v1.Removals.Removal
+ */
+export declare type Removals_Removal = Message<"witan.user.v1.Removals.Removal"> & {
+  /**
+   * As in the query.
+   *
+   * @generated from field: bytes key = 1;
+   */
+  key: Uint8Array;
+
+  /**
+   * The first generation without the item.
+   *
+   * @generated from field: uint64 generation = 2;
+   */
+  generation: bigint;
+
+  /**
+   * The application that a workload belonged to, if any.
+   *
+   * @generated from field: string application = 3;
+   */
+  application: string;
+};
+
+/**
+ * Describes the message witan.user.v1.Removals.Removal.
+ * Use `create(Removals_RemovalSchema)` to create a new message.
+ */
+export declare const Removals_RemovalSchema: GenMessage<Removals_Removal>;
 
 /**
  * The history, oldest first.
@@ -402,6 +511,21 @@ export declare type GetHistoryResponse = Message<"witan.user.v1.GetHistoryRespon
    * @generated from field: bytes founding_public_key = 6;
    */
   foundingPublicKey: Uint8Array;
+
+  /**
+   * Up to this generation there are only milestones: the first transition, and those of owner
+   * changes, seed links and recoveries. 0 if nothing is omitted.
+   *
+   * @generated from field: uint64 omitted_up_to = 7;
+   */
+  omittedUpTo: bigint;
+
+  /**
+   * Absent if they were not requested, or the cluster does not record them.
+   *
+   * @generated from field: witan.user.v1.Removals removals = 8;
+   */
+  removals?: Removals | undefined;
 };
 
 /**

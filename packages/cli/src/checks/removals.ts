@@ -1,0 +1,45 @@
+/** What the cluster knows about earlier removals, for the checks against stale files (I15). */
+import type { Client, Removals, SettledDeployment } from '@witan/client';
+import type { RemovalKind } from '@witan/manifest';
+import { SEARCHED_MAX } from '../applications/history.ts';
+import type { CommandContext } from '../context.ts';
+
+/** A cluster that has a manifest. */
+export interface Asked {
+  readonly context: CommandContext;
+  readonly client: Client;
+  readonly deployment: SettledDeployment;
+}
+
+/** The number of manifests that a cluster retains, unless they are very large. */
+const RETAINED = 64;
+const RETAINED_BYTES = 128 * 1024 * 1024;
+
+const notified = new WeakSet<Client>();
+
+/**
+ * Tells the user if the answer may be incomplete.
+ *
+ * @returns also whether earlier manifests may show more, because the cluster began to record
+ *   removals only lately, or has not yet
+ */
+export async function removalsOf(
+  { context, client, deployment }: Asked,
+  kind: RemovalKind,
+  ids: readonly string[],
+): Promise<Pick<Removals, 'found'> & { readonly needsSearch: boolean }> {
+  const { found, unknownUpTo } = await client.getRemovals(kind, ids);
+  // The first manifest removes nothing.
+  if (unknownUpTo <= 1 || ids.every((id) => found.has(id))) return { found, needsSearch: false };
+  const { generation } = deployment.mark;
+  const fitting = Math.floor(RETAINED_BYTES / deployment.manifest.bytes.byteLength);
+  const unchecked = Math.min(unknownUpTo, generation - Math.min(RETAINED, fitting) + 1);
+  if (unchecked > 1 && !notified.has(client)) {
+    notified.add(client);
+    context.printer.note(
+      `Note: the cluster has no record of what was removed up to generation ${unchecked}. ` +
+        'Check that this update brings back no owner, image or workload of that time.\n',
+    );
+  }
+  return { found, needsSearch: generation - unknownUpTo < SEARCHED_MAX };
+}

@@ -1,0 +1,37 @@
+/** A recovery with an owner's floor whose transition was pruned (I6). */
+import {
+  applyNext,
+  foundedState,
+  key,
+  nodeCrypto,
+  owner,
+  reopened,
+  restored,
+  setManifest,
+  type State,
+} from '@witan/state-machine/testing';
+import { expect, it } from 'vitest';
+import { forkedFloor } from '../../src/recovery/confirmation.ts';
+import type { Authorisation } from '../../src/recovery/decide-recovery.ts';
+
+function updated(state: State): State {
+  applyNext(state, setManifest(state, undefined, { requestKey: key(state.generation) }));
+  return state;
+}
+
+it('accepts the history that the floor is part of, and refuses a fork from before it', () => {
+  const before = foundedState();
+  const seen = updated(restored(before));
+  const given = [{ owner: owner.fingerprint, floor: seen.floor() } as Authorisation];
+  const obstacleOf = (state: State) => {
+    const { clusterId, generation, transitions, recoveries, historyKeys } = state;
+    const pruned = { transitions: transitions.toSpliced(1, 1), manifestBytes: () => undefined };
+    return forkedFloor(
+      { clusterId, generation, recoveries, historyKeys, ...pruned },
+      given,
+      nodeCrypto,
+    );
+  };
+  expect(obstacleOf(updated(reopened(seen)))).toBeUndefined();
+  expect(obstacleOf(updated(updated(reopened(before))))).toMatchObject({ code: 'BELOW_FLOOR' });
+});

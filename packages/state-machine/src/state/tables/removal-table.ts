@@ -1,0 +1,94 @@
+/** The latest removals of each kind. No command reads them: they are for signers (I15). */
+import {
+  field,
+  inOrder,
+  readList,
+  writeBytes,
+  writeList,
+  type CanonicalReader,
+  type CanonicalWriter,
+  type Crypto,
+  type Sha256Hex,
+  type Slices,
+} from '@witan/core';
+import { REMOVAL_KINDS, removalKey, type Removal, type RemovalChange } from '@witan/manifest';
+import type { TableSection } from '../../encoding/sections.ts';
+import { REMOVALS_KEPT_MAX, WORKLOAD_NAME_BYTES_MAX } from '../../limits.ts';
+
+interface Entry extends Removal {
+  readonly key: Sha256Hex;
+}
+
+interface Removals {
+  /** Removals up to this generation were not recorded, or may have been evicted. */
+  unknownUpTo: number;
+  /** Oldest first. */
+  readonly entries: Map<string, Entry>;
+}
+
+const ENTRY = field.struct<Entry>({
+  key: field.digest,
+  generation: field.u64,
+  application: field.optional(field.text(WORKLOAD_NAME_BYTES_MAX)),
+});
+
+export class RemovalTable {
+  readonly #kinds = new Map<string, Removals>();
+  readonly #entriesMax: number;
+
+  constructor(entriesMax: number = REMOVALS_KEPT_MAX) {
+    this.#entriesMax = entriesMax;
+  }
+
+  get isEmpty(): boolean {
+    return this.#kinds.size === 0;
+  }
+
+  /** @returns undefined before the first recorded update, and for an unknown kind */
+  of(kind: string): Readonly<Removals> | undefined {
+    return this.#kinds.get(kind);
+  }
+
+  record(generation: number, changes: readonly RemovalChange[], crypto: Crypto): void {
+    for (const kind of REMOVAL_KINDS) {
+      const removals: Removals = this.#kinds.get(kind) ?? {
+        unknownUpTo: generation - 1,
+        entries: new Map(),
+      };
+      this.#kinds.set(kind, removals);
+      const { entries } = removals;
+      for (const { id, hasReturned, application } of changes.filter((one) => one.kind === kind)) {
+        const key = removalKey(id, crypto);
+        entries.delete(key);
+        if (!hasReturned) entries.set(key, { key, generation, application });
+      }
+      if (entries.size <= this.#entriesMax) continue;
+      for (const oldest of entries.values()) {
+        entries.delete(oldest.key);
+        removals.unknownUpTo = oldest.generation;
+        if (entries.size === this.#entriesMax) break;
+      }
+    }
+  }
+
+  write(writer: CanonicalWriter): Slices {
+    return inOrder(
+      [...this.#kinds.values()].flatMap(({ unknownUpTo, entries }) => [
+        writeBytes(writer, field.encode(field.u64, unknownUpTo)),
+        writeList(writer, [...entries.values()], ENTRY.write),
+      ]),
+    );
+  }
+
+  static *read(reader: CanonicalReader): Slices<RemovalTable> {
+    const table = new RemovalTable();
+    for (const kind of REMOVAL_KINDS) {
+      const unknownUpTo = reader.u64();
+      const list = yield* readList(reader, REMOVALS_KEPT_MAX, ENTRY.read);
+      table.#kinds.set(kind, { unknownUpTo, entries: new Map(list.map((one) => [one.key, one])) });
+    }
+    return table;
+  }
+}
+
+export const REMOVALS: TableSection<RemovalTable> = { tag: 25, table: RemovalTable };
