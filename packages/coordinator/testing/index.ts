@@ -4,6 +4,8 @@ export { originOf } from '../src/peers/lanes.ts';
 export { PeerNetwork, type NetworkOptions } from '../src/peers/network.ts';
 export { sendSnapshot, type SnapshotOutOptions } from '../src/peers/snapshot-out.ts';
 export { raftStreams, type RaftMember } from '../src/services/peer/raft-streams.ts';
+export { trustVersion } from '../src/services/trust/revocations.ts';
+export { credentialsTag } from '../src/services/trust/update-scope.ts';
 export { nodeScheduler } from '../src/scheduler.ts';
 export { startTransitServer, type TransitFault, type TransitServer } from './transit-server.ts';
 export { createKeyring, generationsOf } from '../src/storage/keyring.ts';

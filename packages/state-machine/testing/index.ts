@@ -11,6 +11,7 @@ export {
   changeSlots,
   foundedState,
   historyKey,
+  incarnationOf,
   issue,
   key,
   manifestBytes,
@@ -26,6 +27,7 @@ export {
 export { AuditArchive } from '../src/state/tables/audit-archive.ts';
 export { AuditLog } from '../src/state/tables/audit-log.ts';
 export { LeafWindow } from '../src/state/tables/leaf-window.ts';
+export { certificateCountOf } from '../src/state/tables/rotations.ts';
 export * from './revisions.ts';
 export { RevisionStore } from './revision-store.ts';
 export { RemovalTable } from '../src/state/tables/removal-table.ts';
