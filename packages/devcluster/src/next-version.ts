@@ -101,8 +101,8 @@ async function copyOfCoordinator(
   const stateVersion = Number(now ?? '0') + 1;
   const version = String(stateVersion);
   await edit(commands, /STATE_VERSION: number = \d+/, `STATE_VERSION: number = ${version}`);
-  const sealing = `$& step?.target === 'sealing' ? ${version} :`;
-  await edit(join(root, ROTATE_FILE), /since: \(\{ step \}\) =>/, sealing);
+  const sealing = `$& if (step?.target === 'sealing') return ${version};`;
+  await edit(join(root, ROTATE_FILE), /since: \(\{ step \}\) => \{/, sealing);
   return { program: { ...coordinator, root }, stateVersion };
 }
 
