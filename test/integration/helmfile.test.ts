@@ -30,6 +30,7 @@ describe('helmfile', { ...needed, timeout: 500_000 }, () => {
     const env = {
       PATH: `${dirname(process.execPath)}:${process.env['PATH']}`,
       HOME: cwd,
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
       KUBECONFIG: host.path('kubeconfig'),
       WITAN_CONFIG_HOME: host.path('config'),
       WITAN_HELM_OPTIONS: options.map((word) => `"${word}"`).join(' '),

@@ -11,8 +11,8 @@ import { BUNDLE } from './bundle.ts';
 import { REPOSITORY_ROOT } from './programs.ts';
 
 const BUNDLER = join(REPOSITORY_ROOT, 'scripts/test-bundle-main.ts');
-/** Leaves out the small programs that tests bring themselves. */
-const PACKAGE_SOURCE = /\/(packages|chaos)\/[^/]+\/src\/.+\.ts$/;
+/** Leaves out the fixtures of tests, and programs that change sources while they load them. */
+const BUNDLED = /\/src\/(guests\/[\w-]+|work\/guest|main)\.ts$/;
 
 const builds = new Map<string, Promise<unknown>>();
 
@@ -26,7 +26,7 @@ export async function cachedEntry(
   digest: Uint8Array = new Uint8Array(),
 ): Promise<string> {
   const directory = process.env['WITAN_TEST_BUNDLES'] ?? '';
-  if (directory === '' || BUNDLE !== undefined || !PACKAGE_SOURCE.test(entry)) return entry;
+  if (directory === '' || BUNDLE !== undefined || !BUNDLED.test(entry)) return entry;
   const out = join(directory, createHash('sha256').update(entry).update(digest).digest('hex'));
   if (!builds.has(out) && !existsSync(out))
     builds.set(out, promisify(execFile)(process.execPath, [BUNDLER, entry, out]));
