@@ -91,7 +91,7 @@ spec:
             summary: The mesh CA ends within 90 days.
             description: >-
               Certificates of workloads end with it at the latest. Rotate it in the steps of
-              `witan rotate mesh-ca`.
+              `witan rotate mesh-ca`, or of `witan rotate root` if the root ends too.
         - alert: WitanRootAuthorityExpires
           expr: >-
             min by (namespace, job) (witan_root_ca_expiry_timestamp_seconds) - time()

@@ -242,6 +242,7 @@ describe('a mesh of workloads', () => {
     const { manifestFile, ownerKeyFile } = test.current;
     const certificates = () =>
       Promise.all(['orders', 'storefront'].map((name) => readFile(join(output(name), 'cert.pem'))));
+    await rotated('mesh-ca-policy', 'per-update');
     for (let round = 0; round < 2; round += 1) {
       const before = await certificates();
       await writeFile(manifestFile, `${await readFile(manifestFile, 'utf8')}\n`);

@@ -82,10 +82,17 @@ it('stops a seed rotation that would strand a pod of 0.3.0 (I14)', needed, async
       ownerKeyFile,
       ...deployment.optionsAt(cluster.endpoints[0] ?? ''),
     );
-  await deployment.set(write({ ...manifest, renewOnUpdate: 'all' }));
+  // The pod renews only if its own entry changes.
+  const update = (name: string, top: object) => {
+    const orders = { ...manifest.workloads.orders, dnsNames: [name] };
+    return deployment.set(
+      write({ ...manifest, workloads: { ...manifest.workloads, orders }, ...top }),
+    );
+  };
+  await update('third', { renewOnUpdate: 'all' });
   await logs('generation 3');
   expect(await rotate('prepare')).toMatchObject({ code: 0 });
-  await deployment.set(write({ ...manifest, applications: {} }));
+  await update('fourth', { applications: {} });
   await logs('generation 4');
   expect((await rotate('activate')).stderr).toMatch(/CLI_PODS_TOO_OLD.*orders/);
   await vi.waitFor(

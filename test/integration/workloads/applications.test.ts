@@ -72,27 +72,38 @@ it('tells a removed pod, which returns with a rollback', async () => {
   expect(await isRevoked()).toBe(false);
 });
 
-it('renews a pod only for its own changes, if the owners choose that', async () => {
+it('renews a pod only for its own changes, unless the owners choose otherwise', async () => {
   const log = (): Promise<string> => readFile(path('blog.log'), 'utf8');
-  const lists = (): Promise<string> => readFile(path('blog-output', 'crl.pem'), 'utf8');
+  const meshCa = (): Promise<string> => readFile(path('blog-output', 'mesh-ca.pem'), 'utf8');
   const rename = async (name: string, generation: number): Promise<void> => {
     const document = JSON.parse((await witan('manifest')).stdout) as {
       workloads: Record<string, object>;
     };
     document.workloads[name] = { ...document.workloads[name], dnsNames: [`name-${generation}`] };
-    await writeFile(path('next.json'), JSON.stringify({ ...document, renewOnUpdate: 'changed' }));
+    await writeFile(path('next.json'), JSON.stringify(document));
     expect(await sign('set', '--manifest', path('next.json'))).toMatchObject({ code: 0 });
   };
+  const before = await meshCa();
   await rename('docs', 7);
-  await vi.waitUntil(async () => (await log()).includes('certificate of generation 7'), WAIT);
-  const before = await lists();
-  await rename('docs', 8);
-  await vi.waitUntil(async () => (await lists()) !== before, WAIT);
-  // A renewal would follow the CRLs after a second.
+  // A renewal would follow the update after a second.
   await sleep(3_000);
-  await rename('blog', 9);
-  await vi.waitUntil(async () => (await log()).includes('certificate of generation 9'), WAIT);
-  expect(await log()).not.toContain('certificate of generation 8');
+  await rename('blog', 8);
+  await vi.waitUntil(async () => (await log()).includes('certificate of generation 8'), WAIT);
+  expect(await log()).not.toContain('certificate of generation 7');
+  expect(await meshCa()).toBe(before);
+  expect((await witan('verify', '--json')).stdout).toContain('the mesh CA stays');
+  expect((await witan('doctor')).stdout).not.toContain('mesh-ca-policy');
+
+  expect(await sign('rotate', 'mesh-ca-policy', 'never')).toMatchObject({ code: 2 });
+  const { code, stderr } = await sign('rotate', 'mesh-ca-policy', 'per-update');
+  expect([code, stderr]).toEqual([0, expect.stringContaining('Each update replaces the mesh CA')]);
+  await rename('docs', 9);
+  await vi.waitUntil(async () => (await meshCa()) !== before, WAIT);
+  expect(await witan('verify', '--json')).toMatchObject({
+    code: 0,
+    stdout: expect.not.stringContaining('the mesh CA stays') as unknown,
+  });
+  expect((await witan('doctor')).stdout).toContain('witan rotate mesh-ca-policy stable');
 });
 
 it('waits for a second owner, who sees only that application', async () => {

@@ -5,7 +5,7 @@ import { until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
 import { call, download, startEcho } from '../servers.ts';
 import type { Plan, Scenario, MeshFixture } from '../fixture.ts';
-import { renewing } from './changes.ts';
+import { rewriting } from './changes.ts';
 
 function plan(builds: readonly string[], callers: readonly string[]): Plan {
   return {
@@ -38,12 +38,12 @@ async function applications(fixture: MeshFixture): Promise<string> {
   const ofShop = cart.start(download('orders:7000'));
   await until('the connection of shop', () => ofShop.output !== '');
   assert.equal(await answers(feed, 'orders'), false, 'a call that shop has not allowed');
-  await renewing(fixture, () => fixture.set(plan(['v1'], ['blog'])));
-  assert.equal(await answers(feed, 'orders'), true, 'a call that shop allows');
+  await fixture.set(plan(['v1'], ['blog']));
+  await until('a call that shop allows', () => answers(feed, 'orders'));
 
-  await renewing(fixture, () => fixture.set(plan(['v2', 'v1'], ['blog'])));
-  await renewing(fixture, () => fixture.witan('rollback', 'blog'));
-  await renewing(fixture, () => fixture.witan('application', 'retire', 'blog'));
+  await rewriting([feed], 'cert.pem', () => fixture.set(plan(['v2', 'v1'], ['blog'])));
+  await fixture.witan('rollback', 'blog');
+  await rewriting([feed], 'cert.pem', () => fixture.witan('application', 'retire', 'blog'));
 
   // Both ends of this connection are removed, so neither can renew.
   await until('a call within blog', () => answers(feed, 'posts'));

@@ -9,7 +9,7 @@ import { until } from '../machine.ts';
 import type { Pod } from '../pod.ts';
 import { call, download, startEcho } from '../servers.ts';
 import type { Plan, Scenario, MeshFixture, WorkloadPlan } from '../fixture.ts';
-import { renewing } from './changes.ts';
+import { rewriting } from './changes.ts';
 
 const [SHOP, BLOG] = ['shop', 'blog'].map((application) => ({ application, callsAny: true })) as [
   WorkloadPlan,
@@ -125,14 +125,18 @@ export const CALLS: Readonly<Record<string, Scenario>> = {
       await failsWith(stale, 'CLI_CALLS_NOT_APPROVED');
       await reaches(front, `${store.ipv4}:7004`, store);
       await reported(fixture, 'carried', 'front store:7004');
-      await renewing(fixture, () => fixture.witan(...tighten, ...EXCEPT));
+      await changingRules([front, store], () => fixture.witan(...tighten, ...EXCEPT));
       for (const target of used) await reaches(front, target, store);
       await reaches(await fixture.pod('job'), 'orders:81', store);
       for (const target of ['orders:81', `${store.ipv4}:7004`]) await isRefused(front, target);
       await reported(fixture, 'denied', 'front orders.shop:81');
-      await renewing(fixture, () => fixture.witan(...tighten, '--add-denied', ...EXCEPT));
+      await changingRules([front, store], () =>
+        fixture.witan(...tighten, '--add-denied', ...EXCEPT),
+      );
       await reaches(front, 'orders:81', store);
-      await renewing(fixture, () => fixture.witan('calls', 'open', '--application', 'shop'));
+      await changingRules([front, store], () =>
+        fixture.witan('calls', 'open', '--application', 'shop'),
+      );
       await reaches(front, `${store.ipv4}:7004`, store);
       assertNotStored(fixture, PRIVATE_NAME);
     },
@@ -155,3 +159,9 @@ export const CALLS: Readonly<Record<string, Scenario>> = {
     },
   },
 };
+
+/** A proxy loads its rules just after it has written them. */
+async function changingRules(pods: readonly Pod[], change: () => Promise<unknown>): Promise<void> {
+  await rewriting(pods, 'mesh.json', change);
+  await sleep(1000);
+}

@@ -67,16 +67,22 @@ async function underLoad(
   return `4 database sessions stayed open; ${count} new connections, none failed`;
 }
 
-/** Makes a change and waits until every pod has a new certificate. */
-export async function renewing(
-  fixture: MeshFixture,
+/** Makes a change and waits until a file has changed in each of the pods. */
+export async function rewriting(
+  pods: readonly Pod[],
+  file: string,
   change: () => Promise<unknown>,
 ): Promise<void> {
-  const certificates = (): string[] =>
-    fixture.pods.map(({ output }) => readFileSync(join(output, 'cert.pem'), 'utf8'));
-  const before = certificates();
+  const contents = (): string[] =>
+    pods.map(({ output }) => readFileSync(join(output, file), 'utf8'));
+  const before = contents();
   await change();
-  await until('the renewals', () => certificates().every((pem) => !before.includes(pem)));
+  await until(`a new ${file}`, () => contents().every((text, at) => text !== before[at]));
+}
+
+/** Makes a change and waits until every pod has a new certificate. */
+export function renewing(fixture: MeshFixture, change: () => Promise<unknown>): Promise<void> {
+  return rewriting(fixture.pods, 'cert.pem', change);
 }
 
 /** The plan with these builds for every workload. */

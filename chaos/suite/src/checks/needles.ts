@@ -2,9 +2,9 @@
  * What no host may ever see: the cluster's seed, the keys and secrets that derive from it, imported
  * secrets, and the owner's share. The suite plays the owner, so it can search for them.
  */
-import { createHash, type KeyObject } from 'node:crypto';
+import { createHash, X509Certificate, type KeyObject } from 'node:crypto';
 import type { Client, SettledDeployment } from '@witan/client';
-import { generation, toBase64, toHex } from '@witan/core';
+import { generation, toBase64, toHex, type Sha256Hex } from '@witan/core';
 import {
   deriveHistorySigningKey,
   deriveMeshCaKey,
@@ -43,7 +43,7 @@ export async function secretsOf(
   collector.add(encodeShare(share));
   return [
     needleOf("the owner's share", share.value.expose()),
-    ...derivedFrom(collector.open(), deployment),
+    ...derivedFrom(collector.open(), deployment, (await client.getHistory()).history.hashes),
     ...(await importedBy(client, owner)),
   ];
 }
@@ -59,9 +59,17 @@ async function importedBy(client: Client, owner: KeyObject): Promise<readonly Ne
   ];
 }
 
-function derivedFrom(seed: Seed, deployment: SettledDeployment): readonly Needle[] {
-  const { clusterId, manifest, mark, transitionHash } = deployment;
-  const meshCa = deriveMeshCaKey(seed, clusterId, generation(mark.generation), transitionHash);
+function derivedFrom(
+  seed: Seed,
+  deployment: SettledDeployment,
+  hashes: readonly Sha256Hex[],
+): readonly Needle[] {
+  const { clusterId, manifest, transitionHash } = deployment;
+  // The CA's name has the generation that created it.
+  const { subject } = new X509Certificate(deployment.meshCaCertificate);
+  const [, number, start = ''] = /mesh CA (\d+) (\w+)/.exec(subject) ?? [];
+  const transition = Object.values(hashes).find((one) => one.startsWith(start)) ?? transitionHash;
+  const meshCa = deriveMeshCaKey(seed, clusterId, generation(Number(number)), transition);
   const secrets = [...manifest.workloads.values()].flatMap((workload) =>
     workload.secrets
       .filter(({ kind }) => kind === 'workload')

@@ -175,3 +175,15 @@ it('keeps a revocation if one clock jumps, and gives up a CA that has forgotten 
   await pki.certify('web');
   expect([await pki.update({ other: {} }), pki.verdicts(db)]).toEqual([false, ['no CRL']]);
 });
+
+it('makes room among postdated certificates that are revoked, without reviving them', async () => {
+  const pki = await founded(BOTH, { records: 8, revoked: 8 });
+  pki.nowMs += 60 * DAY_MS;
+  const postdated = await pki.certify('db');
+  expect(await pki.flood('web', 20)).toBe(7);
+  pki.nowMs -= 60 * DAY_MS;
+  await pki.update({ other: {} });
+  await pki.certify('other');
+  pki.nowMs += 60 * DAY_MS;
+  expect(pki.verdicts(postdated)).toEqual(['no CRL']);
+});

@@ -1,6 +1,6 @@
 /**
- * The cluster's certificates (RFC 5280): root CA, one mesh CA per manifest generation, and leaves
- * for workloads. All keys are P-256; all signatures ECDSA with SHA-256.
+ * The cluster's certificates (RFC 5280): root CA, mesh CAs, and leaves for workloads.
+ * All keys are P-256; all signatures ECDSA with SHA-256.
  *
  * ECDSA signatures are randomised, so creating a CA certificate twice gives two different
  * certificates for one key. A CA certificate is therefore created once and stored (I8). Nothing

@@ -287,7 +287,7 @@ function parseWorkload(name: string, field: JsonField, parse: ParseReferenceValu
     certificateLifetimeSeconds: object
       .field('certificateLifetimeSeconds', limits.CERTIFICATE_LIFETIME_SECONDS_DEFAULT)
       .integer(limits.CERTIFICATE_LIFETIME_SECONDS_MIN, limits.CERTIFICATE_LIFETIME_SECONDS_MAX),
-    hasDefaultLifetime: object.optional('certificateLifetimeSeconds') === undefined,
+    ...(!object.optional('certificateLifetimeSeconds') && { hasDefaultLifetime: true }),
     transitKeys: parseTransitKeys(object),
     encryptedVolumes: parseEncryptedVolumes(object),
     ordinals: parseOrdinals(object, dnsNames.length),

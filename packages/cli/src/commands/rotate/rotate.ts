@@ -64,6 +64,7 @@ export async function rotate(
     const { clusterId, transitionHash: previousTransition } = before;
     const place = { clusterId, previousTransition, number: before.records.at(-1)?.number ?? 0 };
     const change = rotationChange({ ...place, epoch: epoch(before.epoch) }, step);
+    if (step.target === 'mesh-ca-policy') context.printer.note(change.note);
     const collected = await collect(context, options, deployment.manifest, change);
     if (collected.kind === 'prepared') return;
     const { approvals, names: approvedBy } = collected;

@@ -1,6 +1,5 @@
 /** Decides which mesh CAs get a CRL, and what each one lists. */
-import { fromHex, type UnixMillis } from '@witan/core';
-import type { RevokedCertificate } from '@witan/keys';
+import type { UnixMillis } from '@witan/core';
 import {
   mergedInto,
   type CertificatesView,
@@ -8,6 +7,7 @@ import {
   type MeshCa,
   type StateView,
 } from '@witan/state-machine';
+import type { ListEntry } from './signed-lists.ts';
 
 /** Size of one CRL entry: a 16-byte serial number, a time, and DER overhead. */
 const ENTRY_BYTES = 37;
@@ -31,7 +31,7 @@ export interface Issuer {
   readonly ca: MeshCa;
   /** Whether it is the active or the next CA. */
   readonly isCurrent: boolean;
-  readonly entries: { readonly serial: string; readonly revokedAt: UnixMillis }[];
+  readonly entries: ListEntry[];
   /** The latest expiry of an unrevoked certificate that has a record of its own. */
   neededUntilMs: number;
 }
@@ -69,10 +69,8 @@ export function revokedByIssuer(
 }
 
 /** In the order of revocation, so that an update changes a list in few places. */
-export function entriesOf({ entries }: Issuer): readonly RevokedCertificate[] {
-  return entries
-    .toSorted((one, other) => one.revokedAt - other.revokedAt)
-    .map(({ serial, revokedAt }) => ({ serial: fromHex(serial), revokedAt }));
+export function entriesOf({ entries }: Issuer): readonly ListEntry[] {
+  return entries.toSorted((one, other) => one.revokedAt - other.revokedAt);
 }
 
 /** Prefers the current CAs, then those that are needed longest, and takes large lists last. */

@@ -2,9 +2,9 @@
  * Caches signed CRLs. A state may have a hundred CAs with valid certificates, but a change affects
  * few of them, so only their CRLs are signed again.
  */
-import { createHash } from 'node:crypto';
-import { unixMillis } from '@witan/core';
-import { createRevocationList, type CertificateSigner, type RevokedCertificate } from '@witan/keys';
+import { hash } from 'node:crypto';
+import { unixMillis, type UnixMillis } from '@witan/core';
+import { createRevocationList, type CertificateSigner } from '@witan/keys';
 
 /** A day longer than any leaf lives, so that the oldest list here outlives a new certificate. */
 const LIST_LIFETIME_MS = 31 * 24 * 3_600_000;
@@ -13,11 +13,17 @@ export const REUSED_MS_MAX: number = 12 * 3_600_000;
 /** CRLs are backdated for verifiers whose clocks are behind. */
 export const CLOCK_SKEW_MS: number = 5 * 60_000;
 
+/** A revoked certificate, with its serial number in hex. */
+export interface ListEntry {
+  readonly serial: string;
+  readonly revokedAt: UnixMillis;
+}
+
 /** The contents of a requested CRL. */
 export interface WantedList {
   /** Identifies the CA uniquely within the cluster. */
   readonly name: string;
-  readonly revoked: readonly RevokedCertificate[];
+  readonly revoked: readonly ListEntry[];
   /** The CRL number, which never decreases. */
   readonly number: number;
   readonly now: number;
@@ -46,7 +52,10 @@ export class SignedLists {
       number,
       thisUpdate: unixMillis(now - CLOCK_SKEW_MS),
       nextUpdate: unixMillis(now + LIST_LIFETIME_MS),
-      revoked,
+      revoked: revoked.map(({ serial, revokedAt }) => ({
+        serial: Buffer.from(serial, 'hex'),
+        revokedAt,
+      })),
     });
     this.#lists.set(name, { content, atMs: now, der });
     return der;
@@ -58,8 +67,6 @@ export class SignedLists {
   }
 }
 
-function contentOf(revoked: readonly RevokedCertificate[]): string {
-  const hash = createHash('sha256');
-  for (const { serial, revokedAt } of revoked) hash.update(serial).update(`/${revokedAt} `);
-  return hash.digest('hex');
+function contentOf(revoked: readonly ListEntry[]): string {
+  return hash('sha256', revoked.map(({ serial, revokedAt }) => `${serial}/${revokedAt}`).join());
 }

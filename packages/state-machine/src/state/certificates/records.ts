@@ -29,11 +29,12 @@ export function isPostdated(record: IssuedIdentity, nowMs: number): boolean {
 export function expendableRecords(view: StateView, nowMs: number): readonly IssuedIdentity[] {
   const { cas, mergedFrom } = view.certificates;
   if (!cas.some(({ lastNotBeforeMs }) => lastNotBeforeMs > nowMs + POSTDATED_MS)) return [];
+  const activeSince = cas.at(-1)?.sinceIndex ?? 0;
   return [...view.issued()].filter(
     (record) =>
       isPostdated(record, nowMs) &&
       !mergedFrom.has(record.serial) &&
-      view.revocationOf(record) === undefined &&
+      (view.revocationOf(record) === undefined || record.index < activeSince) &&
       view.volumes.certificateOf(record.serial)?.tokenSha256 === undefined,
   );
 }
@@ -117,7 +118,10 @@ export function addRecord(
     table.mergedFrom.delete(serial);
   };
   for (const one of expendable) {
-    table.updateIssuer(one, incomplete);
+    const isRevoked = view.revocationOf(one) !== undefined;
+    table.updateIssuer(one, (ca) =>
+      isRevoked ? { ...ca, records: 'distrusted' } : incomplete(ca),
+    );
     forget(one);
   }
   const earlier = table.isEmpty ? undefined : predecessorOf(view, record, instance);
