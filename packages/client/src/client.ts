@@ -190,7 +190,7 @@ export interface Client extends PodClient {
   changeVolume(request: ChangeVolumeRequest): Promise<void>;
   /** Lists the names and versions of imported secrets. */
   listSecrets(): Promise<SecretList>;
-  /** The values, volumes and transit keys that no workload uses. Approve a `purge` to delete them. */
+  /** The values, volumes and transit keys that no workload uses. A `purge` deletes them. */
   listUnused(): Promise<readonly UnusedItem[]>;
   /** Sets or deletes imported secrets. Values are sent only to the cluster that is pinned. */
   changeSecrets(request: ChangeSecretsRequest): Promise<void>;

@@ -6,6 +6,7 @@ import {
   MerkleLog,
   NO_TRANSITION,
   openSparse,
+  prunedBefore,
   type LeafEvent,
 } from '@witan/manifest';
 import { AuditArchive, AuditLog, LeafWindow } from '@witan/state-machine/testing';
@@ -22,6 +23,8 @@ import {
   leavesOf,
   receiptOf,
 } from '../../../packages/coordinator/src/services/owner/receipts.ts';
+import { fetchRecordedChanges } from '../../../packages/client/src/owner/recorded-changes.ts';
+import * as changes from '../../../packages/coordinator/src/services/owner/approved-changes.ts';
 import { Signing } from '../../../packages/coordinator/src/services/trust/signing.ts';
 
 const CLUSTER = clusterId('c1'.repeat(32));
@@ -56,7 +59,7 @@ function logOf(changes: number, events = UPDATE, archiveBytes?: number): AuditLo
   return log;
 }
 
-function clientOf(log: AuditLog) {
+function clientOf(log: AuditLog, records: readonly { number: number }[] = []) {
   const floor = {
     clusterId: CLUSTER,
     epoch: epoch(1),
@@ -69,12 +72,19 @@ function clientOf(log: AuditLog) {
     log,
     historyPublicKey,
     floor: () => floor,
-    rotations: { seeds: { number: 1 } },
+    manifest: {},
+    slotChanges: [],
+    rotations: { seeds: { number: 1 }, records, count: records.at(-1)?.number },
   };
   const engine = { readBarrier: () => Promise.resolve(999) };
   const cluster = { clusterId: CLUSTER, seeds: { of: () => seed }, engine, state: { machine } };
   const context = { replica: { cluster }, signing: new Signing(systemClock) } as never;
-  const methods = { GetLeaves: leavesOf, GetReceipt: receiptOf, GetConsistency: consistencyOf };
+  const methods = {
+    GetApprovedChanges: changes.approvedChangesOf,
+    GetLeaves: leavesOf,
+    GetReceipt: receiptOf,
+    GetConsistency: consistencyOf,
+  };
   const unary = ({ name }: { name: keyof typeof methods }, request: never) =>
     methods[name](context, request).catch((detail: unknown) => {
       if (!(detail instanceof PublicError)) throw detail;
@@ -82,6 +92,7 @@ function clientOf(log: AuditLog) {
     });
   const attempt = { connection: { unary, peer: {} } } as never;
   return {
+    changes: () => fetchRecordedChanges(attempt),
     receipt: (number: number) =>
       fetchReceipt(attempt, { kind: 'generation', generation: number }, nodeCrypto),
     async generations(range: LeafRange = {}) {
@@ -155,4 +166,14 @@ it('refuses an altered archive (I6)', async () => {
   await expect(clientOf(log).generations()).rejects.toMatchObject({
     code: 'CLIENT_LOG_INCONSISTENT',
   });
+});
+
+it('pages through the latest rotation steps and requires all of them', async () => {
+  const approvals = [{ ownerFingerprint: DIGEST, signature: new Uint8Array(300) }];
+  const fields = { step: { target: 'sealing' }, transition: DIGEST, approvals, timeMs: 1 };
+  const numbers = from(5001, 5000 + 4096);
+  const records = numbers.map((number) => ({ ...fields, number, index: number }));
+  const { rotations } = await clientOf(logOf(1), records).changes();
+  expect(rotations.map(({ number }) => number)).toEqual(numbers);
+  expect([rotations, rotations.slice(1)].map(prunedBefore)).toEqual([5000, 0]);
 });

@@ -82,7 +82,7 @@ export function describeReach(
   const part = `Every entry from ${from} to ${to - 1} of ${head.size}`;
   const checked =
     from === to
-      ? `None of the ${head.size} entries was read.`
+      ? `None of the ${isPruned ? 'latest' : head.size} entries was read.`
       : `${part} was checked against ${root}, so none is missing.`;
   const before = isPruned
     ? ` Entries before ${from} have been pruned. Any that are shown were proved one by one.`

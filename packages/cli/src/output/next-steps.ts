@@ -1,7 +1,7 @@
 /** One-line hints printed after an error. */
 import { CodedError, type ErrorFields } from '@witan/core';
 import { CliError } from '../errors.ts';
-import { limitStepOf } from './limit-steps.ts';
+import { limitStepOf } from './errors.ts';
 
 const TUNNEL_STEP =
   'check the addresses; kubectl port-forward stays connected to one pod, even with svc/NAME, so ' +

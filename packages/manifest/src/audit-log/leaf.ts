@@ -120,7 +120,7 @@ export type LeafEvent =
       readonly counter: number;
     }
   /**
-   * Owners used imported secrets. `action` is `set`, `delete`, `grant`, `read` or `compare`, or else
+   * Owners used imported secrets. `action` is `set`, `delete`, `grant`, `read` or `compare`, or
    * `delete-transit-key` with names of the form `WORKLOAD/KEY`.
    */
   | {

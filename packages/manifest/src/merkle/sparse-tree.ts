@@ -92,7 +92,7 @@ export function openSparse(
   return { root, leaves };
 }
 
-/** The same tree with only its leaves from `from` on, up to about `bytesMax`, and where they end. */
+/** The tree with only its leaves from `from` on, up to about `bytesMax`, and where they end. */
 export function sliceSparse(
   tree: SparseTree,
   from: number,

@@ -36,7 +36,7 @@ vi.mock('../../src/limits.ts', async (original) => ({
   SLOT_CHANGES_MAX: 2,
   LOG_LEAVES_KEPT_MAX: 256,
 }));
-vi.mock('../../../manifest/src/limits.ts', async (original) => ({
+vi.mock('@witan/manifest', async (original) => ({
   ...(await original<object>()),
   IMPORTED_NAMES_MAX: 4,
   ROTATIONS_KEPT_MAX: 4,

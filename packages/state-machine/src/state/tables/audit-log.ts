@@ -59,7 +59,7 @@ export interface AuditLogView {
 
 /** Number of leaves to verify before yielding. */
 const SLICE = 512;
-/** A clock that goes back further than this was wrong before, and later leaves do not inherit it. */
+/** A clock that goes back further than this was wrong before, so leaves follow it. */
 const CORRECTION_MS = 2 * 60 * 60 * 1000;
 
 export class AuditLog implements AuditLogView {
