@@ -1,7 +1,7 @@
 /** Three Coordinators from the built package, and the pods that ask them for certificates. */
-import { mkdir, mkdtemp, open, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { REPOSITORY_ROOT, type ProgramSpec } from '@witan/tee-sim';
 import type { DevCluster } from '../../../../packages/devcluster/src/cluster.ts';
 import {
@@ -32,6 +32,9 @@ export const PODS_PROGRAM: ProgramSpec = {
   files: [...LOAD_PROGRAM.files, 'packages/initializer/src', 'test/bench/cluster'],
 };
 
+/** The simulated vendor's RSA keys take seconds to make, so all clusters of a run share them. */
+let vendorKeys: Buffer | undefined;
+
 /** Runs `use` against a new cluster, and then removes the cluster. */
 export async function withBuiltCluster<Value>(
   use: (deployment: Deployment) => Promise<Value>,
@@ -41,10 +44,14 @@ export async function withBuiltCluster<Value>(
   const directory = await mkdtemp(join(tmpdir(), 'witan-pods-'));
   let deployment: Deployment | undefined;
   try {
+    const keysFile = join(directory, 'cluster/tee/hierarchy.json');
+    await mkdir(dirname(keysFile), { recursive: true, mode: 0o700 });
+    if (vendorKeys !== undefined) await writeFile(keysFile, vendorKeys, { mode: 0o600 });
     deployment = await startDeployment(directory, {
       coordinator: coordinator ?? (await buildCoordinator(join(directory, 'dist'))),
       prepare: (cluster) => acceptProgram(cluster, program),
     });
+    vendorKeys ??= await readFile(keysFile);
     return await use(deployment);
   } finally {
     await deployment?.cluster.shutdown();
