@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect as connectTcp, type Socket } from 'node:net';
 import fc from 'fast-check';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { UserService } from '@witan/protocol';
 import { callerOf, chooseEvicted, networkOf, serviceRegistration } from '../src/index.ts';
 import { attackServer, helloOf } from './support/attacker.ts';
@@ -147,4 +147,16 @@ it('evicts an idle pod before an older one that waits for a response', async () 
   await fixture.connect('initializer');
   answer.resolve({});
   expect(await call).toBe('NO_ERROR');
+});
+
+it('evicts a stalled handshake before an idle pod', async () => {
+  const fixture = await serve({ limits: { connectionsMax: 2 } });
+  const pod = await fixture.connect('initializer');
+  await silent(fixture, '127.0.0.1');
+  await status(pod);
+  const now = performance.now.bind(performance);
+  const later = vi.spyOn(performance, 'now').mockImplementation(() => now() + 4_000);
+  onTestFinished(() => later.mockRestore());
+  await fixture.connect('client');
+  expect(await status(pod)).toBe('NO_ERROR');
 });

@@ -8,6 +8,7 @@ import { approveWith, ownersOf, type OwnerKey } from '../checks/owner-keys.ts';
 import type { CommandContext } from '../context.ts';
 import { CliError, missingOption } from '../errors.ts';
 import type { Signer } from '../owner-keys/signer.ts';
+import { allowingForSkew } from '../checks/clocks.ts';
 
 export type { ValueRef };
 
@@ -76,7 +77,11 @@ async function proposeRead(
   const latest = await client.getDeployment();
   const action = { kind: 'read', reader: keys[0].fingerprint, number, values } as const;
   const change = readChange(latest.kind === 'settled' ? latest : known, action);
-  const approvals = await approveWith(keys, change.content, PROPOSAL_SECONDS);
+  const approvals = await approveWith(
+    keys,
+    change.content,
+    allowingForSkew(context, PROPOSAL_SECONDS),
+  );
   const { inEffect, count, needed, proposal } = await sendEach(client, change, approvals);
   if (inEffect) return;
   context.printer.note(`${change.note}Approved by ${count} of ${needed} owners.\n`);

@@ -164,6 +164,12 @@ describe('clocks that are far apart', () => {
     },
   );
 
+  it('do not make an approval outlast its withdrawal (I15)', async () => {
+    expect((await set('first.json', ...keys())).code).toBe(0);
+    fixture.cluster.clockAheadMs = 30 * 24 * HOUR_MS;
+    expect((await set('next.json', ...keys())).stdout).toContain('APPROVAL_EXPIRED');
+  });
+
   it('are no matter within a few minutes', async () => {
     fixture.cluster.clockAheadMs = 60_000;
     expect((await set('first.json', ...keys())).code).toBe(0);

@@ -10,9 +10,9 @@ import { Desk } from '../support/desk.ts';
 
 const [OURS, LOST] = ['ab'.repeat(32), 'cd'.repeat(32)];
 
-function backup(cluster: string, timeMs: number): Uint8Array {
+function backup(cluster: string, timeMs: number, commitIndex = 9): Uint8Array {
   const { privateKey: key, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  const position = { epoch: epoch(1), commitIndex: 9, generation: generation(1) };
+  const position = { epoch: epoch(1), commitIndex, generation: generation(1) };
   const header = {
     floor: { clusterId: clusterId(cluster), ...position, transitionHash: NO_TRANSITION },
     term: 2,
@@ -30,7 +30,7 @@ it("keeps the saved one, the newest others, and all that are not this cluster's"
   const desk = await Desk.open();
   onTestFinished(() => desk.close());
   const kept = {
-    'saved.backup': backup(OURS, 10),
+    'saved.backup': backup(OURS, 1),
     'b.backup': backup(OURS, 9),
     'lost.backup': backup(LOST, 2),
     'text.backup': 'text',
@@ -39,7 +39,7 @@ it("keeps the saved one, the newest others, and all that are not this cluster's"
   const files = {
     ...kept,
     'a.backup': backup(OURS, 8),
-    'clock-was-ahead.backup': backup(OURS, 99),
+    'clock-was-ahead.backup': backup(OURS, 99, 8),
   };
   for (const [name, content] of Object.entries(files)) await writeFile(desk.path(name), content);
   await pruneBackups(desk.path('saved.backup'), OURS, parseKeep('2'));

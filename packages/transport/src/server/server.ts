@@ -101,6 +101,8 @@ export interface AttestedServer<Claims> {
 }
 
 const GRACE_MS = 1_000;
+/** On a full server, a handshake that takes longer is evicted before established connections. */
+const HANDSHAKE_GRACE_MS = 3_000;
 const LISTEN_BACKLOG = 4_096;
 const REVERIFIED_PER_TURN = 16;
 /** A frame is held in the parser's buffer, which doubles as it grows, and as its payload. */
@@ -287,7 +289,8 @@ class Listener<Claims> implements AttestedServer<Claims> {
       const error = new TransportError('TOO_MANY_CONNECTIONS', fields);
       // An idle pod returns at its next poll. One that waits for a change would return at once.
       const nowMs = performance.now();
-      const activeMs = ({ activity }: Attempt): number => activity?.lastActiveMs(nowMs) ?? nowMs;
+      const activeMs = ({ activity, startedAtMs }: Attempt): number =>
+        activity?.lastActiveMs(nowMs) ?? (nowMs - startedAtMs > HANDSHAKE_GRACE_MS ? 0 : nowMs);
       this.#evict(
         [...this.#attempts.values()].sort((a, b) => activeMs(a) - activeMs(b)),
         error,

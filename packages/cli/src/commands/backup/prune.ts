@@ -1,6 +1,7 @@
 /** `witan backup save --keep`: deletes old backups. */
 import { readdir, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import type { Floor } from '@witan/manifest';
 import { CliError, wrongOption } from '../../errors.ts';
 import { readBackupFile } from './file.ts';
 
@@ -22,18 +23,17 @@ export async function pruneBackups(
   clusterId: string,
   keep: number,
 ): Promise<readonly string[]> {
-  const others: { readonly path: string; readonly savedAtMs: number }[] = [];
+  const others: (Floor & { readonly path: string; readonly timeMs: number })[] = [];
   for (const name of await readdir(dirname(saved))) {
     const path = join(dirname(saved), name);
     if (!name.endsWith('.backup') || resolve(path) === resolve(saved)) continue;
     const header = (await readBackupFile(path).catch(() => undefined))?.header;
-    if (header?.floor.clusterId === clusterId) others.push({ path, savedAtMs: header.timeMs });
+    if (header?.floor.clusterId === clusterId)
+      others.push({ ...header.floor, path, timeMs: header.timeMs });
   }
-  // A backup that is dated after this one is from before the clock was set back.
-  const nowMs = (await readBackupFile(saved)).header.timeMs;
-  const rank = (atMs: number): number => Number(atMs > nowMs);
+  // The host controls the time in a header, so that only breaks ties.
   const old = others
-    .toSorted((a, b) => rank(a.savedAtMs) - rank(b.savedAtMs) || b.savedAtMs - a.savedAtMs)
+    .toSorted((a, b) => b.epoch - a.epoch || b.commitIndex - a.commitIndex || b.timeMs - a.timeMs)
     .slice(keep - 1)
     .map(({ path }) => path);
   for (const path of old) {

@@ -27,6 +27,7 @@ import { inCluster } from '../../protections/cluster-items.ts';
 import type { Documents } from '../../protections/documents.ts';
 import { reviewOfUpdate, showReview } from '../../protections/review.ts';
 import { parseStored } from '../../manifests/manifest-file.ts';
+import { allowingForSkew } from '../../checks/clocks.ts';
 
 /** Options for reaching the cluster and signing. */
 export interface OwnerOptions extends TrustOptions {
@@ -167,7 +168,11 @@ export class Owners {
         `pass --owner-key, or have ${threshold} such owners run ${propose}`,
       );
     }
-    const approvals = await approveWith(keys, change.content, secondsOf('7d'));
+    const approvals = await approveWith(
+      keys,
+      change.content,
+      allowingForSkew(this.#context, secondsOf('7d')),
+    );
     const { inEffect, count, needed } = await sendEach(client, change, approvals);
     if (!inEffect) {
       throw waiting(
