@@ -12,7 +12,7 @@ export type {
 } from './owner/approvals.ts';
 export type { KeptState } from './owner/floor-wait.ts';
 export { pause } from './connection/backoff.ts';
-export { SharedConnection } from './connection/shared-connection.ts';
+export { SharedConnection } from './shared-connection.ts';
 export { createClient, type Client, type EndpointStatus } from './client.ts';
 export { createPodClient, type PodClient } from './pod/pod-client.ts';
 export type {

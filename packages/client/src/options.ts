@@ -5,7 +5,7 @@ import type { Clock, ClusterId, Crypto, Random } from '@witan/core';
 import type { FirstOwners, Floor, SeenRecovery, TreeHead } from '@witan/manifest';
 import type { ChannelIdentity, ChannelProver } from '@witan/transport';
 import type { ApprovedBuilds } from './trust/approved-builds.ts';
-import type { SharedConnection } from './connection/shared-connection.ts';
+import type { SharedConnection } from './shared-connection.ts';
 import type { ClientError } from './errors.ts';
 import type { FloorStore } from './store/store.ts';
 import type { VerifiedPart } from './store/verified-part.ts';

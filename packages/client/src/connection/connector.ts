@@ -241,7 +241,7 @@ export class Connector {
       }
       const failure = failureOf(caught, endpoint);
       if (this.#endpoint === undefined) this.#updateAdmission(failure, startedAtMs);
-      if (connected !== undefined) shared?.failed(connected, failure, times.leftMs);
+      if (connected !== undefined) shared?.failed(connected, failure.error, times.leftMs);
       // Do not start with a failed replica next time.
       const isUsable = failure.kind === 'final' || failure.kind === 'deferred';
       if (!isUsable && this.#current?.endpoint === endpoint) this.close();

@@ -44,7 +44,7 @@ export async function loadInitdata(invocation: Invocation): Promise<WorkloadInit
   return initdata;
 }
 
-/** Keeps the connection and the endorsement sources open during `use`, and returns its exit code. */
+/** Keeps the connection and the endorsements open during `use`, and returns its exit code. */
 export async function withPod(
   invocation: Invocation,
   initdata: WorkloadInitdata,

@@ -2,14 +2,15 @@
  * One attested connection for all clients of a pod's process. Each client keeps its own timeout,
  * and checks responses against its own floor. They must all accept the same Coordinators.
  */
-import { TransportError } from '@witan/transport';
-import type { ClientError } from '../errors.ts';
-import type { CoordinatorClaims } from '../trust/coordinator-verifier.ts';
-import { pause } from './backoff.ts';
-import type { Failure } from './failures.ts';
-import type { Connected } from './stalls.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { TransportError, type AttestedConnection } from '@witan/transport';
+import type { ClientError } from './errors.ts';
+import type { CoordinatorClaims } from './trust/coordinator-verifier.ts';
 
-type Current = Connected<CoordinatorClaims>;
+interface Current {
+  readonly endpoint: string;
+  readonly connection: AttestedConnection<CoordinatorClaims>;
+}
 
 /** A call that misses a shorter deadline says little about the replica. */
 const PATIENCE_MS = 15_000;
@@ -45,7 +46,8 @@ export class SharedConnection {
     while (this.#dialing !== undefined) {
       const ended = new AbortController();
       void this.#dialing.then(() => ended.abort());
-      await pause(leftMs(), AbortSignal.any([ended.signal, ...(signal ? [signal] : [])]));
+      const either = AbortSignal.any([ended.signal, ...(signal ? [signal] : [])]);
+      await sleep(leftMs(), undefined, { signal: either }).catch(() => undefined);
       if (!ended.signal.aborted)
         throw new TransportError('HANDSHAKE_DEADLINE_EXCEEDED', { timeoutMs });
     }
@@ -58,9 +60,8 @@ export class SharedConnection {
   }
 
   /** Closes the connection of a failed call, if another replica might do better. */
-  failed(used: Current, { kind, error }: Failure, timeoutMs: number): void {
-    const { code, fields } = error;
-    if (used !== this.#current || kind === 'deferred' || code === 'CLIENT_ABORTED') return;
+  failed(used: Current, { code, fields }: ClientError, timeoutMs: number): void {
+    if (used !== this.#current || 'retryAfterMs' in fields || code === 'CLIENT_ABORTED') return;
     if (fields['reason'] === 'CALL_DEADLINE_EXCEEDED' && timeoutMs < PATIENCE_MS) return;
     if (code === 'CLIENT_REQUEST_REFUSED' || code === 'CLIENT_CERTIFICATE_INVALID') {
       if (performance.now() - (this.#connectedAtMs ?? 0) < this.#stayMs) return;
