@@ -24,7 +24,7 @@ export class SharedConnection {
   #dialing: Promise<unknown> | undefined;
   #connectedAtMs: number | undefined;
   #stayMs = STAY.minMs;
-  #refusal: { error: ClientError; sinceMs: number; untilMs: number } | undefined;
+  #refusal: { error: ClientError; atMs: number; holdMs: number } | undefined;
 
   /** Undefined while there is no connection. */
   get endpoint(): string | undefined {
@@ -74,14 +74,16 @@ export class SharedConnection {
   refused(error: ClientError): void {
     if (this.#connectedAtMs === undefined) return;
     const nowMs = performance.now();
-    const sinceMs = this.#refusal?.sinceMs ?? nowMs;
-    const untilMs = nowMs + Math.min((nowMs - sinceMs) * HOLD.share, HOLD.maxMs);
-    this.#refusal = { error, sinceMs, untilMs };
+    const { atMs, holdMs } = this.#refusal ?? { atMs: nowMs, holdMs: 0 };
+    // A longer gap was an outage.
+    const addedMs = Math.min(nowMs - atMs, HOLD.maxMs) * HOLD.share;
+    this.#refusal = { error, atMs: nowMs, holdMs: Math.min(holdMs + addedMs, HOLD.maxMs) };
   }
 
   /** @throws the ClientError of the last refusal, until it is time to attest again */
   throwIfRefused(): void {
-    if (this.#refusal && performance.now() < this.#refusal.untilMs) throw this.#refusal.error;
+    const last = this.#refusal;
+    if (last !== undefined && performance.now() < last.atMs + last.holdMs) throw last.error;
   }
 
   /** Running calls move to a new connection. */

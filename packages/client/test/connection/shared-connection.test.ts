@@ -69,16 +69,21 @@ it('leaves a replica that refuses requests at growing intervals', async () => {
   expect(attested).toHaveBeenCalledTimes(7);
 });
 
-it('attests a removed pod every five minutes, until it is accepted again', async () => {
+it.each([
+  [1, 30],
+  [12, 300],
+])('after %i more refusals, attests again in %i seconds', async (refusals, seconds) => {
   const { shared, clock, ask } = await start();
   await ask();
   shared.close();
   const refused = code('CLIENT_EVIDENCE_REFUSED');
   await expect(ask(30_000, IMPOSTER)).rejects.toThrow(refused);
-  clock.aheadMs += 86_400_000;
-  await expect(ask(30_000, IMPOSTER)).rejects.toThrow(refused);
-  clock.aheadMs += 240_000;
+  for (let count = 0; count < refusals; count += 1) {
+    clock.aheadMs += 86_400_000;
+    await expect(ask(30_000, IMPOSTER)).rejects.toThrow(refused);
+  }
+  clock.aheadMs += (seconds - 20) * 1000;
   await expect(ask()).rejects.toThrow(refused);
-  clock.aheadMs += 60_000;
+  clock.aheadMs += 20_000;
   await ask();
 });
