@@ -48,8 +48,6 @@ export const PUBLIC_KEY_BYTES_MAX: number = 1024;
 export const PRUNING_SINCE: number = 5;
 /** Records of deleted secrets, and of erased volumes, that stay while their table has room. */
 export const DELETED_KEPT_MAX: number = 1024;
-/** Time that owners have to accept the volumes whose records a recovery has lost. */
-export const LOST_VOLUMES_GRACE_MS: number = 30 * 24 * 60 * 60 * 1000;
 /** Number of secrets and CAs whose versions come from pruned rotation steps. */
 export const ROTATED_NAMES_MAX: number = 16_384;
 /** Number of root CA rotations. Clients follow this many links from the root that they pinned. */

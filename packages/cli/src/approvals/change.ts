@@ -237,7 +237,10 @@ export function purgeChange(deployment: SettledDeployment, items: readonly Unuse
   const action = { kind: 'purge', items } as const;
   const lines =
     items.map((item) => `  delete      ${itemText(item)}\n`).join('') +
-    '  effect      The values, and the data that the keys encrypt, are lost for good.\n';
+    '  effect      The values, and the data that the keys encrypt, are lost for good.\n' +
+    (items.some(({ kind }) => kind === 'transit-key')
+      ? '              Save a backup after the next transit key is created.\n'
+      : '');
   const content = PURGE_CHANGE.signedBytes(action, { ...position, slots: [] }, nodeCrypto);
   return changeOf(position, content, {
     action,

@@ -60,8 +60,10 @@ export async function removeWithData(
 ): Promise<Updated> {
   const { client } = await trusted(context, options);
   try {
-    const { names, prefixes } = await dataOf(client, application);
-    const patterns = [...names, ...prefixes.map((one) => `'${one}*'`)].join(' ');
+    // Fails before the removal if the replica is too old to purge.
+    await client.listUnused();
+    const { names, prefixes } = await dataOf(context, client, application);
+    const patterns = [...names.keys(), ...prefixes.map((one) => `'${one}*'`)].join(' ');
     // Afterwards the cluster no longer knows whose they were, so an interrupted run needs this.
     const command = `witan purge ${patterns} --delete-data`;
     if (patterns !== '') context.printer.note(`The removal is followed by: ${command}\n`);
@@ -71,7 +73,7 @@ export async function removeWithData(
     if (updated.status !== 'set') return updated;
     const items = (await client.listUnused()).filter((item) => {
       const text = itemText(item);
-      return names.has(text) || prefixes.some((one) => text.startsWith(one));
+      return names.get(text) === item.version || prefixes.some((one) => text.startsWith(one));
     });
     if ((await purgeItems(context, options, client, items)) === undefined) return updated;
     const message = 'the application is removed, and other owners must approve deleting its data';
@@ -83,19 +85,28 @@ export async function removeWithData(
   }
 }
 
+/** `names` has versions, so that a value which is set in the meantime stays. */
 async function dataOf(
+  { printer }: CommandContext,
   client: Client,
   application: string,
-): Promise<{ readonly names: ReadonlySet<string>; readonly prefixes: readonly string[] }> {
+): Promise<{ readonly names: ReadonlyMap<string, number>; readonly prefixes: readonly string[] }> {
   const deployment = await client.getDeployment();
   if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
   const { secrets } = await client.listSecrets();
   const held = secrets.filter((one) => one.application === application);
-  const names = new Set(held.map(({ name }) => `secret/${name}`));
+  const names = new Map(held.map(({ name, version }) => [`secret/${name}`, version]));
   const prefixes: string[] = [];
-  for (const workload of deployment.manifest.workloads.values()) {
-    if (workload.application !== application) continue;
-    for (const key of workload.transitKeys) names.add(`transit-key/${workload.name}/${key}`);
+  const { workloads, applications } = deployment.manifest;
+  const own = [...workloads.values()].filter((one) => one.application === application);
+  if (own.length === 0 && applications.has(application)) {
+    printer.note(
+      'Warning: its workloads were removed earlier, so their volumes and transit keys stay. ' +
+        "Find them with witan purge '*'.\n",
+    );
+  }
+  for (const workload of own) {
+    for (const key of workload.transitKeys) names.set(`transit-key/${workload.name}/${key}`, 0);
     for (const one of workload.encryptedVolumes) prefixes.push(`volume/${workload.name}/${one}/`);
   }
   return { names, prefixes };

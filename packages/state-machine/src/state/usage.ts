@@ -26,7 +26,10 @@ const rounded = (bytes: number): number => Math.ceil(bytes / STEP_BYTES) * STEP_
 
 export function usageOf(view: StateView): readonly Usage[] {
   const { manifest, secrets, rotations } = view;
-  const deleted = view.versions.inUse < limits.PRUNING_SINCE ? 0 : secrets.table.deleted.size;
+  const prunes = view.versions.inUse >= limits.PRUNING_SINCE;
+  const [deleted, erased] = prunes
+    ? [secrets.table.deleted.size, view.volumes.erased.size]
+    : [0, 0];
   const rows: Record<string, readonly [used: number, limit: number]> = {
     manifest_bytes: [manifest?.bytes.byteLength ?? 0, MANIFEST_BYTES_MAX],
     applications: [manifest?.applications.size ?? 0, APPLICATIONS_MAX],
@@ -36,7 +39,7 @@ export function usageOf(view: StateView): readonly Usage[] {
     secret_names: [secrets.size - deleted, IMPORTED_NAMES_MAX],
     secret_bytes: [rounded(secrets.bytes), IMPORTED_BYTES_MAX],
     revision_bytes: [rounded(view.revisions.bytes), limits.REVISIONS_BYTES_MAX],
-    volume_records: [view.volumes.size, limits.VOLUME_RECORDS_MAX],
+    volume_records: [view.volumes.size - erased, limits.VOLUME_RECORDS_MAX],
     transit_keys: transitKeyUsage(view),
     rotated_secrets: [rotations.pruned.size, limits.ROTATED_NAMES_MAX],
     seed_rotations: [rotations.seeds.records.length, SEEDS_MAX],

@@ -219,21 +219,18 @@ describe('erased volumes', () => {
     expect([accept(state, 'a', 1), open(state, 'c', 1)]).toEqual(['VOLUME_ERASED', 'volume-used']);
   });
 
-  it.each([
-    [1, 'volume-changed'],
-    [31, 'VOLUME_ERASED'],
-  ])('purged %i days after a loss: accepting a lost disk gives %s (I16)', (days, expected) => {
-    const before = stateAt(5);
-    const loss = support.recoveryOf(before, {
-      acceptedMissing: [NEWER_STATE_GIVEN_UP],
-      timeMs: CLOCK_MS,
-    });
-    const state = before.reopened(loss, support.successors, support.reading);
-    list(state, 'preview');
-    format(state, 'preview');
-    list(state, 'lost');
-    must(state, purge(state, days));
-    expect(accept(state, 'lost', 7)).toBe(expected);
+  it('do not bar the disks that a recovery has lost, while the table has room (I16)', () => {
+    const state = support.reopenedWithout(stateAt(5), [NEWER_STATE_GIVEN_UP]);
+    const preview = (name: string): void => {
+      list(state, name, 'lost');
+      format(state, name);
+      list(state, 'lost');
+      must(state, purge(state, 365));
+    };
+    for (const name of 'aab') preview(name);
+    expect(accept(state, 'lost', 7)).toBe('volume-changed');
+    for (const name of 'cdef') preview(name);
+    expect([state.volumes.size, open(state, 'lost', 7)]).toEqual([1, 'volume-used']);
   });
 });
 
@@ -280,6 +277,16 @@ describe('a purge', () => {
     expect(run(state, approved(state, { kind: 'purge', items: [{ kind, name, version }] }))).toBe(
       'PURGE_ITEM_STALE',
     );
+  });
+
+  it('offers no value that an earlier revision still has (I15)', () => {
+    const state = stateAt(5);
+    const [first, second] = [revisionOf('shop', { secrets: { a: [1, 'a'] } }), revisionOf('shop')];
+    const offered = [[first], [second, first], [second]].map((kept) => {
+      update(state, {}, kept);
+      return machine.unusedItems(state).map(itemText);
+    });
+    expect(offered).toEqual([[], [], ['secret/a']]);
   });
 
   it('keeps a transit key from being derived again, and changes no other (I15)', () => {

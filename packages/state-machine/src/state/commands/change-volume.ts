@@ -73,7 +73,7 @@ export const CHANGE_VOLUME: Definition = approvedCommand({
       result: { kind: 'volume-changed', number: after.changes, count: approvals.length },
       apply(state) {
         putVolume(state, after, timeMs);
-        forgetVolumes(state, view, timeMs);
+        forgetVolumes(state, view);
         state.proposals.drop('volume', (other) => volumeNameText(other.change) === volume);
       },
       audit: () => ({

@@ -5,8 +5,9 @@ import type { LeafEvent, PurgeAction, UnusedItem } from '@witan/manifest';
 import { PRUNING_SINCE } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { refused, type Refused } from '../refusals.ts';
-import { grantedSecrets } from '../tables/deleted-secrets.ts';
+import { secretsInUse } from '../tables/deleted-secrets.ts';
 import { forgetVolumes, isListed } from '../tables/erased-volumes.ts';
+import { isErased } from '../tables/volume-record.ts';
 import type { StateView } from '../view.ts';
 import { approvedCommand } from './approved-command.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
@@ -27,14 +28,14 @@ export type PurgeCode = 'PURGE_ITEM_STALE';
 
 /** Everything that owners can purge. */
 export function unusedItems(view: StateView): readonly UnusedItem[] {
-  const granted = grantedSecrets(view.manifest);
+  const used = secretsInUse(view.manifest, view.revisions);
   const items: UnusedItem[] = [];
   for (const { name, version, value } of view.secrets.table.records()) {
-    const isUsed = granted.has(name) || (view.revisions.definitions.get(name)?.count ?? 0) > 0;
-    if (value !== undefined && !isUsed) items.push({ kind: 'secret', name, version });
+    if (value !== undefined && !used.has(name)) items.push({ kind: 'secret', name, version });
   }
-  for (const { name, state, changes } of view.volumes.records()) {
-    if (state !== 'erased' && !isListed(view, name))
+  for (const record of view.volumes.records()) {
+    const { name, changes } = record;
+    if (!isErased(record) && !isListed(view, name))
       items.push({ kind: 'volume', name: volumeNameText(name), version: changes });
   }
   for (const name of unusedTransitKeys(view)) items.push({ kind: 'transit-key', name, version: 0 });
@@ -76,8 +77,9 @@ export const PURGE: ApprovedCommandType<PurgeCommand, Purged, PurgeAction> = app
       apply(state) {
         for (const { name, version } of secrets)
           state.secrets.put({ name, version, value: undefined, timeMs });
-        for (const { record } of volumes) putVolume(state, record, timeMs);
-        if (volumes.length > 0) forgetVolumes(state, view, timeMs, 0);
+        // A name that comes back takes a blank disk, whether or not its record is dropped.
+        for (const { record } of volumes) putVolume(state, { ...record, state: 'reset' }, timeMs);
+        if (volumes.length > 0) forgetVolumes(state, view, 0);
         deleteTransitKeys(state, new Set(keys.map(({ name }) => name)));
         const { proposals } = state;
         proposals.drop('purge', (one) => one.items.some((item) => purged.has(itemText(item))));

@@ -145,7 +145,7 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
         ledger.prune(() => milestonesOf(context.view));
         unrenewed.forget();
         proposals.clear();
-        forgetVolumes(state, context.view, timeMs);
+        forgetVolumes(state, context.view);
       },
       audit: () => ({ timeMs, events: eventsOf(next) }),
     };

@@ -149,7 +149,7 @@ export const USE_VOLUME: CommandType<UseVolumeCommand, VolumeUsed> = {
       result: { kind: 'volume-used', ...disk, sizeBytes },
       apply(state) {
         putVolume(state, after, timeMs);
-        if (step.kind === 'create') forgetVolumes(state, view, timeMs);
+        if (step.kind === 'create') forgetVolumes(state, view);
       },
       audit: () => ({ timeMs, events: eventsOf(command, before, after) }),
     };

@@ -140,7 +140,7 @@ export const USE_VERSION: CommandType<UseVersionCommand, VersionInUse> = {
         const certificates = state.sections.table(CERTIFICATES);
         if (needed >= CERTIFICATES_SINCE && certificates.isEmpty) migrate(view, certificates);
         state.versions.use(command);
-        forgetVolumes(state, view, 0);
+        forgetVolumes(state, view);
       },
     };
   },

@@ -38,10 +38,16 @@ export function mayStartAtOne({ secrets, sections, head }: StateView, name: stri
   return secrets.get(name).version === 0 && sections.get(FORGOTTEN_SECRETS)?.transition !== head;
 }
 
-/** The imported secrets that any workload receives. */
-export function grantedSecrets(manifest: ValidatedManifest | undefined): ReadonlySet<string> {
+/** The imported secrets that a workload receives, or that a revision defines or has a value of. */
+export function secretsInUse(
+  manifest: ValidatedManifest | undefined,
+  revisions: RevisionsView,
+): ReadonlySet<string> {
   const workloads = [...(manifest?.workloads.values() ?? [])];
-  return new Set(workloads.flatMap((one) => [...one.importedSecrets, ...one.brokerSecrets]));
+  const names = new Set(workloads.flatMap((one) => [...one.importedSecrets, ...one.brokerSecrets]));
+  for (const { name, count } of revisions.definitions.values()) if (count > 0) names.add(name);
+  for (const { content } of revisions.values()) if ('salt' in content) names.add(content.name);
+  return names;
 }
 
 /** A record stays while a revision has a value of that name, which it would bring back (I15). */
@@ -51,11 +57,8 @@ export function forgettableSecrets(
   revisions: RevisionsView = view.revisions,
 ): Set<string> {
   if (view.versions.inUse < PRUNING_SINCE) return new Set();
-  const names = new Set(view.secrets.table.deleted);
-  for (const name of grantedSecrets(manifest)) names.delete(name);
-  for (const { name, count } of revisions.definitions.values()) if (count > 0) names.delete(name);
-  for (const { content } of revisions.values()) if ('salt' in content) names.delete(content.name);
-  return names;
+  const used = secretsInUse(manifest, revisions);
+  return new Set([...view.secrets.table.deleted].filter((name) => !used.has(name)));
 }
 
 /** Call this before a new transition is appended. */

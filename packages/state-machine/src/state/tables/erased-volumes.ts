@@ -8,6 +8,8 @@ import type { Section } from '../../encoding/sections.ts';
 import * as limits from '../../limits.ts';
 import type { MutableState } from '../commands/command-type.ts';
 import type { StateView } from '../view.ts';
+import { lossEpochOf } from './salts.ts';
+import { countersBefore } from './volume-record.ts';
 
 export const FORGOTTEN_VOLUMES: Section<number> = { tag: 35, codec: field.u64 };
 
@@ -23,27 +25,21 @@ export function isListed({ manifest }: Pick<StateView, 'manifest'>, name: Volume
  * Drops the records of erased volumes that the manifest does not list. Their approvals cannot be
  * replayed: a name without a record must be listed, which takes another transition.
  *
- * @param timeMs the leader's clock; 0 if the command has none
  * @param keptMax up to this many stay while the table has room
  */
 export function forgetVolumes(
   { volumes, sections }: MutableState,
   view: StateView,
-  timeMs: number,
   keptMax: number = limits.DELETED_KEPT_MAX,
 ): void {
   if (view.versions.inUse < limits.PRUNING_SINCE) return;
   const hasRoom = volumes.size < limits.VOLUME_RECORDS_MAX;
-  if (hasRoom && (volumes.erased.size <= keptMax || isAfterLoss(view, timeMs))) return;
+  // A higher counter would also refuse the disks whose records a recovery has lost (I16).
+  const mayBeLost = volumes.forgottenUpTo < countersBefore(lossEpochOf(view));
+  if (hasRoom && (volumes.erased.size <= keptMax || mayBeLost)) return;
   for (const record of volumes.erased.values()) {
     if (isListed(view, record.name)) continue;
     volumes.forget(record);
     sections.set(FORGOTTEN_VOLUMES, volumes.forgottenUpTo);
   }
-}
-
-/** A higher counter would also refuse the disks whose records a recovery has lost (I16). */
-function isAfterLoss({ recoveries }: StateView, timeMs: number): boolean {
-  const loss = recoveries.findLast(({ recovery }) => recovery.acceptedMissing.length > 0);
-  return loss !== undefined && timeMs < loss.recovery.timeMs + limits.LOST_VOLUMES_GRACE_MS;
 }

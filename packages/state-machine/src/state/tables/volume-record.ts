@@ -132,7 +132,17 @@ export function emptyRecord(
 
 /** Returns the lowest counter that no label can have yet. */
 export function nextCounter({ issued }: VolumeRecord, epoch: number): number {
-  return Math.max(issued, (epoch - 1) * COUNTERS_PER_EPOCH) + 1;
+  return Math.max(issued, countersBefore(epoch)) + 1;
+}
+
+/** No earlier epoch has issued a higher counter. */
+export function countersBefore(epoch: number): number {
+  return (epoch - 1) * COUNTERS_PER_EPOCH;
+}
+
+/** Returns true if the record has no key, and serves only to refuse old disks. */
+export function isErased({ state, current }: VolumeRecord): boolean {
+  return state === 'erased' || (state === 'reset' && current === undefined);
 }
 
 /** Returns true if a blank disk may be formatted for this record. */

@@ -18,7 +18,13 @@ import {
 } from '@witan/core';
 import { volumeNameText, type VolumeName, type Workload } from '@witan/manifest';
 import * as limits from '../../limits.ts';
-import { emptyRecord, mayCreate, VOLUME_RECORD, type VolumeRecord } from './volume-record.ts';
+import {
+  emptyRecord,
+  isErased,
+  mayCreate,
+  VOLUME_RECORD,
+  type VolumeRecord,
+} from './volume-record.ts';
 
 /** The pod that a certificate is for. */
 export interface PodInstance {
@@ -44,6 +50,8 @@ export interface VolumesView {
   readonly revocations: number;
   /** Number of records. */
   readonly size: number;
+  /** The erased volumes by name, in no particular order. */
+  readonly erased: ReadonlyMap<string, VolumeRecord>;
   /** Returns the record, or an empty one if the name was never used. */
   get(name: VolumeName): VolumeRecord;
   /** Returns all records, in the order of their first use. */
@@ -67,7 +75,6 @@ const CERTIFICATE = field.struct<InstanceCertificate>({
 export class VolumeTable implements VolumesView {
   /** The highest counter of a dropped record. Snapshots store it in `FORGOTTEN_VOLUMES`. */
   forgottenUpTo: number = 0;
-  /** The erased volumes by name, in no particular order. */
   readonly erased: Map<string, VolumeRecord> = new Map();
   readonly #records = new Map<string, VolumeRecord>();
   readonly #certificates = new Map<string, InstanceCertificate>();
@@ -131,7 +138,7 @@ export class VolumeTable implements VolumesView {
 
   #store(name: string, record: VolumeRecord): void {
     this.#records.set(name, record);
-    if (record.state === 'erased') this.erased.set(name, record);
+    if (isErased(record)) this.erased.set(name, record);
     else this.erased.delete(name);
   }
 
@@ -150,7 +157,7 @@ export class VolumeTable implements VolumesView {
     for (const name of volumeNamesOf(workloads)) {
       const record = this.get(name);
       if (!mayCreate(record) || !this.hasRoomFor(name)) continue;
-      this.#records.set(volumeNameText(name), { ...record, state: 'unknown' });
+      this.#store(volumeNameText(name), { ...record, state: 'unknown' });
     }
   }
 

@@ -327,7 +327,7 @@ export declare const ChangeSecretsResponseSchema: GenMessage<ChangeSecretsRespon
  */
 export declare const SecretService: GenService<{
   /**
-   * Lists the secrets one page at a time. Their order changes with the manifest or forgotten_version.
+   * Lists the secrets in pages. Their order changes with the manifest or forgotten_version.
    *
    * @generated from rpc witan.user.v1.SecretService.ListSecrets
    */
