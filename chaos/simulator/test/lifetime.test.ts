@@ -4,8 +4,8 @@ import { playLifetime } from '../src/lifetime/run.ts';
 import { State } from '../src/lifetime/state.ts';
 
 const limits = {
-  certificateLimits: { records: 2621, revoked: 655, witnesses: 10 },
-  history: { wholeUpTo: 128, kept: 64 },
+  certificateLimits: { records: 2621, witnesses: 10 },
+  history: { wholeUpTo: 256, kept: 64 },
 };
 const HUNDREDTH = { applications: 20, pods: 20, upgrades: 50, previews: 1, jobs: 144, limits };
 const QUIET = { applications: 3, pods: 3, upgrades: 3, previews: 1, jobs: 12, limits };
@@ -15,6 +15,10 @@ afterEach(() => vi.restoreAllMocks());
 it('runs out of certificate records on the second day under the rules of 0.3.0', () => {
   const { failure } = playLifetime({ ...HUNDREDTH, cluster: '0.3.0', days: 3 });
   expect(failure).toMatch(/^day 2, .*issued-full/);
+});
+
+it('fills the history under the rules of 0.3.0', () => {
+  expect(playLifetime({ ...QUIET, cluster: '0.3.0', days: 62 }).failure).toMatch(/HISTORY_FULL/);
 });
 
 it.each(['new', 'upgraded'] as const)(
