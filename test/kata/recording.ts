@@ -20,21 +20,26 @@ export class Recording {
   readonly #rig: Rig;
   /** By kind, in the order of the requests. A request that has not returned yet was allowed. */
   readonly #verdicts = new Map<string, { allowed: boolean }[]>();
+  readonly #removed = new Set<unknown>();
 
   constructor(rig: Rig) {
     this.#rig = rig;
   }
 
   /** Notes the verdict of a request that has just been sent, and returns its reply. */
-  async note({ service, method }: Call, pending: Promise<Reply>): Promise<Reply> {
-    const { kind } = codecOf(this.#rig, service, method);
+  async note({ service, method, payload }: Call, pending: Promise<Reply>): Promise<Reply> {
+    const { kind, decodeRequest } = codecOf(this.#rig, service, method);
+    const container = (): unknown => decodeRequest(payload)['container_id'];
+    if (method === 'RemoveContainer') this.#removed.add(container());
     const verdict = { allowed: true };
     const verdicts = this.#verdicts.get(kind) ?? [];
     this.#verdicts.set(kind, verdicts);
     verdicts.push(verdict);
     const reply = await pending;
     verdict.allowed = !isRefusal(reply);
-    if (!verdict.allowed) this.refusals.push(`${kind}: ${reply.message}`);
+    // The kubelet can probe a container that has crashed, and that the shim has just removed.
+    const isLate = method === 'ExecProcess' && this.#removed.has(container());
+    if (!verdict.allowed && !isLate) this.refusals.push(`${kind}: ${reply.message}`);
     return reply;
   }
 
