@@ -25,11 +25,14 @@ class LongestFirst extends BaseSequencer {
 
 const FILES = [...testFiles()];
 const UNIT = { testTimeout: 60_000 };
-/** Node loads the product's sources, which run faster without vitest's support for `vi.mock`. */
+/**
+ * Node loads the product's sources, which run faster without vitest's support for `vi.mock`. The
+ * setting leaks into other projects of the same run, so no project of `npm test` has it.
+ */
 const NATIVE = { server: { deps: { external: [/\/(packages|chaos)\/[^/]+\/(src|testing)\//] } } };
-const CLUSTER = { ...NATIVE, testTimeout: 180_000, hookTimeout: 180_000 };
+const CLUSTER = { testTimeout: 180_000, hookTimeout: 180_000 };
 /** Except for the smoke tests, real clusters run after the unit tests, three files at a time. */
-const CLUSTERS = { ...CLUSTER, maxWorkers: 3, sequence: { groupOrder: 1 } };
+const CLUSTERS = { ...CLUSTER, ...NATIVE, maxWorkers: 3, sequence: { groupOrder: 1 } };
 
 function project(
   name: Project,
