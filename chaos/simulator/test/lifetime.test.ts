@@ -40,6 +40,6 @@ it.each(['new', 'upgraded'] as const)(
 
 it('finds a table that keeps growing, long before it is full', () => {
   vi.spyOn(State.prototype, 'purge').mockReturnValue();
-  const { failure } = playLifetime({ ...QUIET, cluster: 'new', days: 36 });
+  const { failure } = playLifetime({ ...QUIET, cluster: 'new', days: 60 });
   expect(failure).toMatch(/secret_names would reach 32768 on day 32\d\d/);
 });

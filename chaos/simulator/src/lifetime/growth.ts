@@ -23,8 +23,8 @@ export class Growth {
   }
 
   /**
-   * Windows fill up during the first half of a run. A table grows if its whole last sixth lies above
-   * the sixth that follows that half.
+   * Windows fill up during the first half of a run. A table grows if its whole last sixth lies
+   * above the sixth that follows that half.
    *
    * @throws Fault
    */

@@ -50,7 +50,8 @@ export function playLifetime(task: LifetimeTask): LifetimeResult {
   let failure: string | undefined;
   try {
     playCalendar(task, state, growth);
-    growth.check();
+    // In the first month, applications are still collecting their ten revisions.
+    if (task.days >= 2 * MONTH) growth.check();
   } catch (error) {
     if (!(error instanceof Fault)) throw error;
     const hours = Math.floor(((state.nowMs - START_MS) * 24) / DAY_MS);
