@@ -3,7 +3,7 @@
  * what the list of protections shows below it: initdata, calls and mesh exceptions.
  */
 import { isObject, keyPath } from '@witan/core';
-import { CERTIFICATE_LIFETIME_SECONDS_DEFAULT, type ManifestChange } from '@witan/manifest';
+import type { ManifestChange } from '@witan/manifest';
 
 type Entry = Exclude<ManifestChange, { readonly kind: 'changed' }>;
 type Value = (Entry & { readonly kind: 'added' })['after'];
@@ -37,14 +37,13 @@ export function withoutRepeats(changes: readonly ManifestChange[]): readonly Man
       return withValue(change, shortValues(value, change));
     if (!/^workloads\.[^.]+$/.test(change.path) || !isObject(value)) return change;
     const fields = Object.entries(value as Readonly<Record<string, Value>>)
-      .filter(([key, one]) => !isDefault(key, one))
+      .filter(([, one]) => !isDefault(one))
       .map(([key, one]) => [key, key === 'referenceValues' ? shortValues(one, change) : one]);
     return withValue(change, withFoldedNames(Object.fromEntries(fields) as Value));
   });
 }
 
-function isDefault(key: string, value: Value): boolean {
-  if (key === 'certificateLifetimeSeconds') return value === CERTIFICATE_LIFETIME_SECONDS_DEFAULT;
+function isDefault(value: Value): boolean {
   return Array.isArray(value) && value.length === 0;
 }
 

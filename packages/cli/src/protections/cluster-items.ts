@@ -9,13 +9,21 @@ export interface ClusterFacts {
   readonly unconfirmed?: true;
   readonly meshCaPolicy?: string;
   readonly meshCaIsStable?: true;
+  readonly meshCaLostRecords?: true;
 }
+
+export const LOST_RECORDS: string =
+  'a mesh CA has lost records, so an update that revokes anything ends all its certificates';
+export const LOST_RECORDS_REMEDY: string =
+  'first run the steps of witan rotate mesh-ca, and restart pods without a renewer';
 
 const STABLE_CA: Protection = {
   id: 'renewal',
   level: 'ok',
   subjects: [COORDINATORS],
-  text: 'the mesh CA stays across updates: outside the mesh, only crl.pem excludes retired pods',
+  text:
+    'the mesh CA stays across updates: programs that skip crl.pem accept retired pods ' +
+    'for 7 days by default',
   isNew: false,
 };
 
@@ -26,7 +34,7 @@ const UNCONFIRMED =
 /** Adds the items to the list of a manifest. */
 export function inCluster(
   review: Review,
-  { clusterId, unconfirmed, meshCaPolicy, meshCaIsStable }: ClusterFacts,
+  { clusterId, unconfirmed, meshCaPolicy, meshCaIsStable, meshCaLostRecords }: ClusterFacts,
   manifest: Guests,
   documents: Documents,
 ): Review {
@@ -51,5 +59,6 @@ export function inCluster(
   const own = isStable
     ? [...review.items.filter(({ id }) => id !== STABLE_CA.id), STABLE_CA]
     : review.items;
-  return { ...review, items: inOrder([...items, ...own]) };
+  const lost = meshCaLostRecords ? [`Note: ${LOST_RECORDS}; ${LOST_RECORDS_REMEDY}.`] : [];
+  return { ...review, items: inOrder([...items, ...own]), advice: [...lost, ...review.advice] };
 }

@@ -62,6 +62,8 @@ export interface SettledDeployment extends DeploymentBase {
   readonly meshCaCertificate: Uint8Array;
   /** Present if the active mesh CA may sign under several manifests. */
   readonly meshCaIsStable?: true;
+  /** Present if the next revocation ends all certificates of a mesh CA, which has lost records. */
+  readonly meshCaLostRecords?: true;
   /** DER SubjectPublicKeyInfo. */
   readonly historyPublicKey: Uint8Array;
   readonly mark: HighWaterMark;
@@ -136,6 +138,7 @@ export async function fetchDeployment(
     transitionHash: mark.transitionHash,
     ...(recovery === undefined ? {} : { recovery }),
     ...(answer.meshCaIsStable && { meshCaIsStable: true }),
+    ...(answer.meshCaLostRecords && { meshCaLostRecords: true }),
     ...(answer.unconfirmed && { unconfirmed: true }),
     ...(header === undefined ? {} : { recoveryHeader: header }),
   };

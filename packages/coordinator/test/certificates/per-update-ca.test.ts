@@ -3,6 +3,7 @@ import { MANIFESTS_KEPT_MAX } from '@witan/state-machine';
 import { expect, it } from 'vitest';
 import { ClusterRevocations } from '../../src/services/trust/revocations.ts';
 import { DAY_MS, Pki, type Chain } from '../support/pki.ts';
+import { revokedByIssuer, withinBudget } from '../../src/services/trust/list-contents.ts';
 
 const ALL = { web: {}, db: {}, batch: { certificateLifetimeSeconds: 30 * 86_400 } };
 
@@ -14,7 +15,7 @@ async function existing(limits = {}): Promise<Pki> {
   return pki;
 }
 
-it('migrates only when pruning would revoke a certificate, and keeps what was revoked', async () => {
+it('migrates before pruning revokes a certificate, and keeps what was revoked', async () => {
   const pki = await existing();
   const chains = [await pki.certify('batch')];
   await pki.update({ ...ALL, web: { dnsNames: ['lost'] } });
@@ -64,6 +65,9 @@ it('keeps one record for a key that renews at every update, and can revoke them 
   await pki.update(ALL);
   expect(pki.verdicts(await pki.certify('web'), ...web.slice(-1))).toEqual(['valid', 'revoked']);
   expect(pki.follower?.encodeSnapshot()).toEqual(pki.machine.encodeSnapshot());
+
+  const { issuers } = revokedByIssuer(pki.machine, pki.machine.certificates, pki.nowMs, 0);
+  expect(withinBudget(issuers, Infinity).map(({ ca }) => ca.generation)).toEqual([1, 53]);
 
   // Too little room: CAs whose certificates were all renewed lose their CRLs first.
   pki.revocations = new ClusterRevocations(pki.cluster, pki.clock, 7_000);

@@ -38,7 +38,7 @@ it('leaves a workload alone through any number of updates of another', async () 
   expect(trustOf(pki.context, pki.cluster, 'web', 1).oldestGeneration).toBe(0n);
 });
 
-it('replaces the CA with the simulation mark, the Coordinators, the owners or the seed', async () => {
+it('replaces the CA with the simulation mark, Coordinators, owners or seed', async () => {
   const pki = await founded();
   const text = fromUtf8(pki.machine.manifest?.bytes ?? new Uint8Array());
   const {
@@ -123,7 +123,7 @@ it('tells proxies from which generation their peers are valid', async () => {
   expect(chains.map(({ leaf }) => generationOfSerial(leaf.serialNumber))).toEqual([1, 3]);
 });
 
-it('refuses only the application that would overflow the CRL, and then replaces the CA', async () => {
+it('refuses only the application that would overflow the CRL, then replaces the CA', async () => {
   const jobs = { a: { application: 'cron' }, b: { application: 'cron' } };
   const pki = await founded({ ...BOTH, ...jobs }, { revoked: 32 });
   await pki.flood('db', 8);
@@ -186,4 +186,27 @@ it('makes room among postdated certificates that are revoked, without reviving t
   await pki.certify('other');
   pki.nowMs += 60 * DAY_MS;
   expect(pki.verdicts(postdated)).toEqual(['no CRL']);
+});
+
+it('gives up a former CA with pruned records when owners retire it', async () => {
+  const pki = await founded(BOTH, { witnesses: 2 });
+  const db = await pki.certify('db');
+  await pki.update({ web: {} });
+  await pki.rotate('mesh-ca prepare', 'mesh-ca activate');
+  pki.nowMs += 60 * DAY_MS;
+  await pki.flood('web', 6);
+  pki.nowMs -= 60 * DAY_MS;
+  const web = await pki.certify('web');
+  await pki.rotate('mesh-ca retire');
+  expect(pki.verdicts(db, web)).toEqual(['no CRL', 'valid']);
+  // The postdated certificates do not let one clock take entries off the list.
+  await pki.update({ db: {} });
+  pki.nowMs += 30 * DAY_MS;
+  expect(pki.verdicts(web)).toEqual(['revoked']);
+});
+
+it('refuses an application that fills the CRL with displaced holders of volumes', async () => {
+  const pki = await founded(BOTH, { revoked: 32 });
+  vi.spyOn(pki.machine.volumes, 'certificateOf').mockReturnValue({ revokedAtMs: 1 } as never);
+  expect([await pki.flood('db', 50), await pki.flood('web', 1)]).toEqual([32, 1]);
 });

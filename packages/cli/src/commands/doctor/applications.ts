@@ -22,6 +22,7 @@ import { recentRefusals, refusalFindings } from './refusals.ts';
 import { approvalFindings, secretFindings } from './waiting.ts';
 import { parseStored } from '../../manifests/manifest-file.ts';
 import { endpointsOf } from '../../trust/connect.ts';
+import { LOST_RECORDS, LOST_RECORDS_REMEDY } from '../../protections/cluster-items.ts';
 
 /** Options of the commands that diagnose applications. */
 export interface ApplicationOptions extends ClusterOptions, DocumentOptions {
@@ -84,7 +85,11 @@ export async function diagnoseActive(
     const { findings } = await diagnoseApplications(client, deployment, statuses, surroundings);
     const workloads = [...deployment.manifest.workloads.values()];
     return {
-      findings: deployment.meshCaPolicy === 'per-update' ? [PER_UPDATE_CA, ...findings] : findings,
+      findings: [
+        ...(deployment.meshCaPolicy === 'per-update' ? [PER_UPDATE_CA] : []),
+        ...(deployment.meshCaLostRecords ? [INCOMPLETE_CA] : []),
+        ...findings,
+      ],
       applications: workloads.flatMap(({ application }) => application ?? []),
     };
   } catch (error) {
@@ -99,6 +104,8 @@ const PER_UPDATE_CA: Finding = {
   found: 'every update replaces the mesh CA, and certificates last only a day by default',
   next: 'unless programs pin one manifest with mesh-ca.pem, run witan rotate mesh-ca-policy stable',
 };
+
+const INCOMPLETE_CA: Finding = { ...PER_UPDATE_CA, found: LOST_RECORDS, next: LOST_RECORDS_REMEDY };
 
 /** A check that cannot run becomes a warning. */
 export async function diagnoseApplications(

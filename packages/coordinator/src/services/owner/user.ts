@@ -64,6 +64,7 @@ export function userService(context: ServiceContext): ServiceRegistration<PeerCl
         meshCaPolicy:
           manifest === undefined ? 'stable' : (view.certificates.policy ?? 'per-update'),
         meshCaIsStable: hasStableCa(view),
+        meshCaLostRecords: view.certificates.cas.some(({ records }) => records === 'incomplete'),
         simulated: context.simulatedSelf || (manifest !== undefined && isSimulated(manifest)),
         ...(recovery === undefined
           ? {}

@@ -20,6 +20,9 @@ const RECENT_CAS = 8;
 /** A list with more than this part of the budget does not displace smaller ones. */
 const LARGE_SHARE = 1 / 16;
 
+/** Far more entries than all lists hold. Beyond them, the CAs concerned get no list (I10). */
+const MERGED_MAX = 400_000;
+
 /** A revoked certificate. */
 export interface RevokedIdentity extends IssuedIdentity {
   /** The leader's clock at the revocation. */
@@ -34,23 +37,34 @@ export interface Issuer {
   readonly entries: ListEntry[];
   /** The latest expiry of an unrevoked certificate that has a record of its own. */
   neededUntilMs: number;
+  /** Whether `entries` may lack a revoked certificate. */
+  isOmitted: boolean;
 }
 
 export function revokedByIssuer(
   view: StateView,
   table: CertificatesView,
   nowMs: number,
+  mergedMax: number = MERGED_MAX,
 ): { readonly issuers: readonly Issuer[]; readonly revoked: readonly RevokedIdentity[] } {
   const { cas, prepared } = table;
   const issuers = [...cas, ...(prepared ? [prepared] : [])].map((ca, at): Issuer => {
     const neededUntilMs = at >= cas.length - RECENT_CAS ? Number.MAX_SAFE_INTEGER : 0;
-    return { ca, isCurrent: at >= cas.length - 1, entries: [], neededUntilMs };
+    return {
+      ca,
+      isCurrent: at >= cas.length - 1,
+      entries: [],
+      neededUntilMs,
+      isOmitted: ca.records === 'distrusted',
+    };
   });
   // One replica's clock is not enough to take an entry off a list (I5).
-  const loggedMs = cas.reduce((latest, ca) => Math.max(latest, ca.lastNotBeforeMs), 0);
+  const records = [...view.issued()];
+  const loggedMs = records.at(-1)?.notBeforeMs ?? 0;
+  let [mergedLeft, omittedFrom] = [mergedMax, Infinity];
   const cutMs = Math.floor(Math.min(nowMs, loggedMs) / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
   const revoked: RevokedIdentity[] = [];
-  for (const record of view.issued()) {
+  for (const record of records) {
     const issuer = issuers[table.issuerOf(record)];
     if (issuer === undefined || record.notAfterMs < cutMs) continue;
     const revokedAt = view.revocationOf(record)?.timeMs ?? table.lostNames.get(record.serial);
@@ -60,10 +74,17 @@ export function revokedByIssuer(
     }
     if (record.notAfterMs > nowMs) revoked.push({ ...record, revokedAt });
     issuer.entries.push({ serial: record.serial, revokedAt });
+    if (mergedLeft <= 0) {
+      omittedFrom = Math.min(omittedFrom, table.mergedFrom.get(record.serial) ?? Infinity);
+      continue;
+    }
     for (const { issuer: at, serial, notAfterMs } of mergedInto(table, record)) {
-      if (notAfterMs >= cutMs) issuers[at]?.entries.push({ serial, revokedAt });
+      if (notAfterMs < cutMs) continue;
+      issuers[at]?.entries.push({ serial, revokedAt });
+      mergedLeft -= 1;
     }
   }
+  for (const one of issuers) one.isOmitted ||= !one.isCurrent && one.ca.generation >= omittedFrom;
   const inUse = issuers.filter(({ ca, isCurrent }) => isCurrent || ca.lastNotAfterMs > nowMs);
   return { issuers: inUse, revoked };
 }
@@ -87,7 +108,7 @@ export function withinBudget(issuers: readonly Issuer[], bytesMax: number): read
   let left = bytesMax;
   const kept = new Set<Issuer>();
   for (const issuer of ranked) {
-    if (issuer.ca.records === 'distrusted' || sizeOf(issuer) > left) continue;
+    if (issuer.isOmitted || sizeOf(issuer) > left) continue;
     left -= sizeOf(issuer);
     kept.add(issuer);
   }

@@ -59,6 +59,7 @@ export function followRotation(
   if (table.isEmpty) return;
   if (step.target === 'mesh-ca-policy') table.policy = step.policy;
   if (step.target !== 'mesh-ca') return;
+  if (step.step === 'retire') table.distrustIncomplete(table.cas.at(-1));
   if (table.prepared !== undefined) table.cas.push({ ...table.prepared, sinceIndex: index });
   table.prepared = step.step === 'prepare' ? newMeshCa(view, version) : undefined;
 }

@@ -12,6 +12,8 @@ interface Share {
   records: number;
   /** Valid certificates of the active CA. */
   valid: number;
+  /** Those that a change of a volume's holder has revoked, which needs no update. */
+  displaced: number;
 }
 
 interface Census {
@@ -19,14 +21,14 @@ interface Census {
   readonly revoked: number;
   /** By workload. The workloads of an application have the same object. */
   readonly shares: ReadonlyMap<string, Share>;
-  readonly largest: Share;
+  readonly largest: Omit<Share, 'displaced'>;
 }
 
 function censusOf(view: StateView, { workloads }: ValidatedManifest, nowMs: number): Census {
   const isShared = new Set([...workloads.values()].map(({ application }) => application)).size > 1;
   const [shares, applications] = [new Map<string, Share>(), new Map<string | undefined, Share>()];
   for (const { name, application } of workloads.values()) {
-    const share = applications.get(application) ?? { records: 0, valid: 0 };
+    const share = applications.get(application) ?? { records: 0, valid: 0, displaced: 0 };
     if (isShared && application !== undefined) applications.set(application, share);
     shares.set(name, share);
   }
@@ -41,6 +43,9 @@ function censusOf(view: StateView, { workloads }: ValidatedManifest, nowMs: numb
     if (share === undefined || isPostdated(record, nowMs)) continue;
     if (record.notAfterMs + ISSUED_GRACE_MS >= nowMs) share.records += 1;
     if (isListable && !isRevoked) share.valid += 1;
+    if (isRevoked && view.volumes.certificateOf(record.serial)?.revokedAtMs !== undefined) {
+      share.displaced += 1;
+    }
     largest.records = Math.max(largest.records, share.records);
     largest.valid = Math.max(largest.valid, share.valid);
   }
@@ -87,8 +92,10 @@ export function reachedQuota(
   }
   if (census?.key !== key) census = { ...censusOf(view, manifest, nowMs), key, index, atMs: nowMs };
   latest.set(view, census);
-  const { records = 0, valid = 0 } = census.shares.get(workload) ?? {};
+  const { records = 0, valid = 0, displaced = 0 } = census.shares.get(workload) ?? {};
   if (records >= recordsMax) return recordsMax;
   const validMax = Math.max(entriesMax * RESERVE, entriesMax - census.revoked);
-  return valid >= validMax ? validMax : undefined;
+  const isFull =
+    valid >= validMax || (valid + displaced >= validMax && census.revoked + valid >= entriesMax);
+  return isFull ? validMax : undefined;
 }

@@ -163,12 +163,22 @@ export class CertificateTable implements CertificatesView {
 
   /** Notes a new certificate with its issuer. */
   signed(record: IssuedIdentity): void {
+    // If the clock went back, certificates whose records were pruned are valid again.
+    for (const [at, ca] of this.cas.entries()) {
+      if (ca.isStable && record.notBeforeMs < ca.prunedUntilMs) this.cas[at] = incomplete(ca);
+    }
     this.updateIssuer(record, (ca) => ({
-      // If the clock went back, certificates whose records were pruned are valid again.
-      ...(ca.isStable && record.notBeforeMs < ca.prunedUntilMs ? incomplete(ca) : ca),
+      ...ca,
       lastNotBeforeMs: Math.max(ca.lastNotBeforeMs, record.notBeforeMs),
       lastNotAfterMs: Math.max(ca.lastNotAfterMs, record.notAfterMs),
     }));
+  }
+
+  /** Withdraws the CRLs of the CAs with lost records. @param spared keeps its CRL */
+  distrustIncomplete(spared?: MeshCa): void {
+    this.cas = this.cas.map((ca) =>
+      ca !== spared && ca.records === 'incomplete' ? { ...ca, records: 'distrusted' } : ca,
+    );
   }
 
   /** Called after a recovery that may have lost records, of the active or the next CA. */

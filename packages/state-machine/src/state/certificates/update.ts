@@ -80,10 +80,7 @@ function revoke(state: MutableState, before: ValidatedManifest, next: NewGenerat
     else table.validFrom.delete(name);
   }
   revokeLostNames(state, before, next);
-  if (next.withdrawn.length + narrowed.size === 0) return;
-  table.cas = table.cas.map((ca) =>
-    ca.records === 'incomplete' ? { ...ca, records: 'distrusted' } : ca,
-  );
+  if (next.withdrawn.length + narrowed.size > 0) table.distrustIncomplete();
 }
 
 function revokeLostNames(

@@ -313,6 +313,13 @@ export declare type GetDeploymentResponse = Message<"witan.user.v1.GetDeployment
    * @generated from field: bool mesh_ca_is_stable = 22;
    */
   meshCaIsStable: boolean;
+
+  /**
+   * Whether a mesh CA that still has a CRL may have valid certificates without a record.
+   *
+   * @generated from field: bool mesh_ca_lost_records = 23;
+   */
+  meshCaLostRecords: boolean;
 };
 
 /**
