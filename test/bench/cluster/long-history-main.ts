@@ -6,21 +6,29 @@
  * Run it with `node scripts/setup.mjs test/bench/cluster/long-history-main.ts --help`.
  */
 import { spawn } from 'node:child_process';
+import { generateKeyPairSync } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { run } from '@witan/cli';
-import { LongHistory, Fixture } from '@witan/client/testing';
+import { LongHistory, Fixture, WORKLOAD, makeHardware } from '@witan/client/testing';
 import { freePorts } from '@witan/devcluster/servers';
+import { ApprovedBuilds } from '@witan/client';
+import { StateMachine } from '@witan/state-machine';
+import { nodeCrypto, parse } from '@witan/state-machine/testing';
 import { Relay } from '../../../packages/devcluster/src/relay.ts';
 import { describeFigures, figure, type Figure } from './measure.ts';
+import { ageReplicas, agingState, MONTH, workloadsWith } from './history-ages.ts';
 
 const USAGE = `Usage: node scripts/setup.mjs FILE [options]   (this file)
 
   --manifests N   length of the history (10000)
   --owners N      owners, more than half of whom approve each manifest (50)
   --runs N        runs of each kind; medians are shown (3)
+  --ages          instead, compare a new pod, an update and a restart in year ten with the
+                  first month
   --json          figures as JSON
 
 Time, CPU time, transfer and peak memory of \`witan verify\` against three replicas: at first
@@ -29,6 +37,8 @@ contact, once more with what was kept, and after ten more manifests.
 
 const REPLICAS = 3;
 const ADDED = 10;
+/** In one run of `clientRuns`. */
+const OPERATIONS = 4;
 /** As many as a real cluster keeps. */
 const MANIFESTS_KEPT = 64;
 const MIB = 2 ** 20;
@@ -135,6 +145,115 @@ async function measure(settings: Settings, directory: string): Promise<readonly 
   return [...runs].map(([name, { unit, values }]) => figure(name, unit, 'lower', values));
 }
 
+/** Records one run of an operation, at the age 0 (first month) or 1 (year ten). */
+type Note = (name: string, age: number, cpuMs: number, bytes: number) => void;
+
+async function cpuMsOf(work: () => unknown): Promise<number> {
+  const started = process.cpuUsage();
+  await work();
+  const { user, system } = process.cpuUsage(started);
+  return (user + system) / 1000;
+}
+
+async function compareAges({ runs }: Settings, directory: string): Promise<readonly Figure[]> {
+  const samples: { name: string; unit: string; age: number; value: number }[] = [];
+  const note: Note = (name, age, cpuMs, bytes) => {
+    samples.push({ name: `${name}: CPU`, unit: 'ms', age, value: cpuMs });
+    samples.push({ name: `${name}: bytes`, unit: 'KiB', age, value: bytes / 1024 });
+  };
+  // The two ages take turns, so that a change in the machine's load affects both.
+  const hardware = makeHardware();
+  const ages = [0, 1].map((age) => clientRuns(new Fixture(hardware), age, directory, note));
+  try {
+    for (let count = 0; count < runs * OPERATIONS; count += 1) for (const one of ages) await one.next();
+  } finally {
+    for (const one of ages) await one.return();
+  }
+  const snapshots = Array.from(agingState(), (state) => state.encodeSnapshot());
+  for (let count = 0; count < runs; count += 1) {
+    for (const [age, bytes] of snapshots.entries()) {
+      const read = () =>
+        StateMachine.decodeSnapshot(bytes, { parseManifest: parse, crypto: nodeCrypto });
+      note('reading a snapshot', age, await cpuMsOf(read), bytes.byteLength);
+    }
+  }
+  return [...Map.groupBy(samples, ({ name }) => name)].flatMap(([name, all]) => {
+    const at = (age: number, when: string): Figure =>
+      figure(
+        `${name}, ${when}`,
+        all[0]?.unit ?? '',
+        'lower',
+        all.filter((one) => one.age === age).map(({ value }) => value),
+      );
+    const [young, old] = [at(0, 'first month'), at(1, 'year ten')];
+    return [
+      young,
+      old,
+      figure(`${name}, ratio`, 'times', 'lower', [old.median / young.median], 1.5),
+    ];
+  });
+}
+
+/** Measures one operation at each step. */
+async function* clientRuns(fixture: Fixture, age: number, parent: string, note: Note): AsyncGenerator<void, void> {
+  const directory = await mkdtemp(join(parent, 'age-'));
+  const { cluster, hardware } = fixture;
+  cluster.manifestsKept = MANIFESTS_KEPT;
+  const history = new LongHistory(fixture, 1);
+  const [{ address }, [port = 0]] = [await fixture.start(), await freePorts(1)];
+  const relay = await Relay.listen(port, Number(address.split(':')[1]));
+  const endpoint = `127.0.0.1:${port}`;
+  const [manifest, key] = [join(directory, 'manifest.json'), join(directory, 'owner.key.pem')];
+  try {
+    const others = workloadsWith([
+      hardware.referenceValues({ ...WORKLOAD, hostData: '07'.repeat(32) }),
+    ]);
+    await history.begin({
+      workloads: { ...others, web: { referenceValues: [hardware.referenceValues(WORKLOAD)] } },
+    });
+    await writeFile(manifest, cluster.manifest?.bytes ?? '');
+    await writeFile(key, history.signers[0]?.pair.privateKeyPem.expose() ?? '', { mode: 0o600 });
+    const approvers = { owners: cluster.manifest?.owners ?? [], threshold: 1 };
+    const checkpoint = { generation: 1, transitionHash: cluster.head };
+    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+    const pod = async (binding: object): Promise<number> => {
+      const approvedBuilds = new ApprovedBuilds({ approvers, ...binding });
+      const own = { endpoints: [endpoint], approvedBuilds, prover: hardware.prover(WORKLOAD) };
+      const [client, before] = [fixture.client(own), relay.bytesBack];
+      const cpuMs = await cpuMsOf(() => client.issueCredentials({ privateKey }));
+      client.close();
+      // The relay counts a connection once it has closed.
+      while (relay.bytesBack === before) await sleep(5);
+      return cpuMs;
+    };
+    if (age === 0) history.grow(MONTH - 1);
+    else ageReplicas(fixture, history);
+    for (let count = 0; count < 5; count += 1) await pod({});
+    for (let count = 0; ; count += 1) {
+      const where = ['--endpoint', endpoint, '--config-dir', join(directory, `config-${count}`)];
+      const witan = async (...argv: string[]): Promise<number> =>
+        (await runApart([...argv, '--manifest', manifest, ...where, '--timeout', '120'])).cpuMs;
+      const operations = {
+        'new pod': () => pod({}),
+        'new pod with a checkpoint': () => pod({ checkpoint }),
+        'verify in an empty directory': () => witan('verify'),
+        set: async () => {
+          await writeFile(manifest, '\n', { flag: 'a' });
+          return await witan('set', '--owner-key', key);
+        },
+      };
+      for (const [name, operation] of Object.entries(operations)) {
+        const before = relay.bytesBack;
+        note(name, age, await operation(), relay.bytesBack - before);
+        yield;
+      }
+    }
+  } finally {
+    relay.close();
+    await fixture.close();
+  }
+}
+
 const transferred = (relays: readonly Relay[]): number =>
   relays.reduce((sum, { bytesBack }) => sum + bytesBack, 0);
 
@@ -144,6 +263,7 @@ async function main(): Promise<number> {
       manifests: { type: 'string', default: '10000' },
       owners: { type: 'string', default: '50' },
       runs: { type: 'string', default: '3' },
+      ages: { type: 'boolean' },
       json: { type: 'boolean' },
       help: { type: 'boolean' },
     },
@@ -163,7 +283,7 @@ async function main(): Promise<number> {
   }
   const directory = await mkdtemp(join(tmpdir(), 'witan-long-history-'));
   try {
-    const figures = await measure(settings, directory);
+    const figures = await (values.ages === true ? compareAges : measure)(settings, directory);
     const text = values.json === true ? JSON.stringify({ figures }) : describeFigures(figures);
     process.stdout.write(`${text.trimEnd()}\n`);
   } finally {
