@@ -72,6 +72,7 @@ describe('a client with an old floor', () => {
     expect(ok).toBe(true);
     expect(detail('history')).toContain(`up to generation ${cluster.prunedUpTo} only`);
     expect(detail('floor')).toContain('checked against the recoveries');
+    expect((await store.list())[0]?.verified?.omittedUpTo).toBe(cluster.prunedUpTo);
     expect((await client().verify()).ok).toBe(true);
   });
 
@@ -119,6 +120,14 @@ describe('a client with an old floor', () => {
     await expect(client().getDeployment()).rejects.toThrow(code('CLIENT_HISTORY_INVALID'));
   });
 
+  it('refuses a seed link by an owner who left between its manifest and its floor', async () => {
+    append(alice, bob);
+    await client().getHistory();
+    yearsPass(alice);
+    rotateSeed(alice);
+    await expect(client().getDeployment()).rejects.toThrow(code('CLIENT_SEED_LINK_UNCHECKED'));
+  });
+
   it('refuses a seed link from before its floor', async () => {
     cluster.transitions.pop();
     cluster.manifests.pop();
@@ -144,6 +153,7 @@ describe('a new pod with an old checkpoint', () => {
   const measured = (): ClusterBinding => ({
     approvers: { owners: cluster.manifest?.owners ?? [], threshold: 1 },
     checkpoint: { generation: cluster.transitions.length, transitionHash: cluster.head },
+    checkpointEpoch: cluster.epoch,
   });
   const start = (binding: ClusterBinding) =>
     harness.fixture
@@ -163,6 +173,30 @@ describe('a new pod with an old checkpoint', () => {
     append(bob, carol);
     yearsPass(carol);
     await expect(start(binding)).resolves.toBeDefined();
+  });
+
+  it('follows no change of owners across a gap if the epoch was not measured', async () => {
+    const { checkpointEpoch: _, ...binding } = measured();
+    yearsPass(alice);
+    await expect(start(binding)).resolves.toBeDefined();
+    append(alice, bob);
+    yearsPass(bob);
+    await expect(start(binding)).rejects.toThrow(UNAPPROVED);
+  });
+
+  it('takes the owners for a seed link from its own memory, never from a store', async () => {
+    const prover = harness.hardware.prover(WORKLOAD);
+    const running = harness.fixture.client({
+      prover,
+      approvedBuilds: new ApprovedBuilds(measured()),
+    });
+    await running.issueCredentials({ privateKey });
+    yearsPass(alice);
+    rotateSeed(alice);
+    await expect(running.issueCredentials({ privateKey })).resolves.toBeDefined();
+    await expect(
+      harness.fixture.client({ prover, store }).issueCredentials({ privateKey }),
+    ).rejects.toThrow(code('CLIENT_SEED_LINK_UNCHECKED'));
   });
 
   it('refuses an old approval under a later generation number', async () => {

@@ -201,7 +201,10 @@ describe('what was verified of a history, as a file', () => {
 
   it('counts as nothing in another version, so that all is verified again', async () => {
     expect((await opened(PART))?.verified?.hashes.get(4)).toBe(HASH);
-    expect(await opened({ ...PART, version: 2 })).toEqual(record(5));
+    expect(await opened({ ...PART, version: 2, omittedUpTo: 3 })).toMatchObject({
+      verified: { omittedUpTo: 3 },
+    });
+    expect(await opened({ ...PART, version: 3 })).toEqual(record(5));
   });
 
   it.each([

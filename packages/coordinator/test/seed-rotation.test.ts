@@ -10,6 +10,7 @@ import { decodeSeeds, encodeSeeds } from '@witan/replica';
 import { replayFormerLog, type Node } from '@witan/replica/testing';
 import { parsing } from './support/parsing.ts';
 import { RotatingWorld, type Asked } from './support/rotating-world.ts';
+import { historyPublicKey } from '../src/commands/seed-parts.ts';
 
 const ALL = { secrets: [{ name: 'db', keep: 1 }], recovers: true } as const;
 
@@ -211,10 +212,12 @@ describe('a leader that dies in seed activate', () => {
       world.arm(moment);
       expect(await world.ask(dying, operation)).toBe('lost');
       const { machine } = cluster.state;
-      const options = { crypto: nodeCrypto, machine: parsing, onEvent: () => 0 };
+      const options = { crypto: nodeCrypto, machine: parsing, historyPublicKey, onEvent: () => 0 };
       const { held } = replayFormerLog(cluster.openedLog(), options);
       expect(machine.rotations.seeds.number).toBe(appliedSeed);
       expect(held).toMatchObject({ seedNumber: 2, appliedSeed });
+      const ofOtherKey = { ...options, historyPublicKey: () => Uint8Array.of(1) };
+      expect(() => replayFormerLog(cluster.openedLog(), ofOtherKey)).toThrow('does not derive');
     }
   });
 
@@ -231,7 +234,7 @@ describe('a leader that dies in seed activate', () => {
     // As a survivor tells it whose own log ends with the step: it holds both by number.
     const next = { number: 2, seed: candidates.at(-1) ?? expect.fail() };
     const seed = encodeSeeds({ seeds: [...seeds, next], usableFrom: 1, candidates: [] });
-    const options = { crypto: nodeCrypto, machine: parsing, onEvent: () => 0 };
+    const options = { crypto: nodeCrypto, machine: parsing, historyPublicKey, onEvent: () => 0 };
     const replayed = replayFormerLog({ ...former, seed }, options);
     expect(replayed.held).toMatchObject({ seedNumber: 1, appliedSeed: 1 });
     expect(decodeSeeds(replayed.seed).seeds.map(({ number }) => number)).toEqual([1]);

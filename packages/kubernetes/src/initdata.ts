@@ -31,7 +31,7 @@ export interface CoordinatorSettings {
   readonly approvers?: FirstOwnersJson;
   /** Only this manifest and its successors approve builds. */
   readonly checkpoint?: Checkpoint;
-  /** The cluster's epoch at the checkpoint, if not the first. Older initializers ignore it. */
+  /** The cluster's epoch at the checkpoint. Older initializers ignore it. */
   readonly checkpointEpoch?: number;
   /** With `approvers`: the roots of simulated hardware whose endorsements may be fetched. */
   readonly developmentRoots?: readonly string[];

@@ -165,7 +165,8 @@ async function compareAges({ runs }: Settings, directory: string): Promise<reado
   const hardware = makeHardware();
   const ages = [0, 1].map((age) => clientRuns(new Fixture(hardware), age, directory, note));
   try {
-    for (let count = 0; count < runs * OPERATIONS; count += 1) for (const one of ages) await one.next();
+    for (let count = 0; count < runs * OPERATIONS; count += 1)
+      for (const one of ages) await one.next();
   } finally {
     for (const one of ages) await one.return();
   }
@@ -195,7 +196,12 @@ async function compareAges({ runs }: Settings, directory: string): Promise<reado
 }
 
 /** Measures one operation at each step. */
-async function* clientRuns(fixture: Fixture, age: number, parent: string, note: Note): AsyncGenerator<void, void> {
+async function* clientRuns(
+  fixture: Fixture,
+  age: number,
+  parent: string,
+  note: Note,
+): AsyncGenerator<void, void> {
   const directory = await mkdtemp(join(parent, 'age-'));
   const { cluster, hardware } = fixture;
   cluster.manifestsKept = MANIFESTS_KEPT;
@@ -223,7 +229,10 @@ async function* clientRuns(fixture: Fixture, age: number, parent: string, note: 
       const cpuMs = await cpuMsOf(() => client.issueCredentials({ privateKey }));
       client.close();
       // The relay counts a connection once it has closed.
-      while (relay.bytesBack === before) await sleep(5);
+      for (let tries = 0; relay.bytesBack === before; tries += 1) {
+        if (tries === 2000) throw new Error('the connection of a pod did not close');
+        await sleep(5);
+      }
       return cpuMs;
     };
     if (age === 0) history.grow(MONTH - 1);

@@ -22,6 +22,7 @@ import { CliError, wrongOption } from '../errors.ts';
 import { exists, writeOutput } from '../files.ts';
 import { NO_PART, partOf, type ManifestBytes, type Part } from './parts.ts';
 import { parseStored } from '../manifests/manifest-file.ts';
+import { SEARCHED_MAX } from '../checks/removals.ts';
 
 /** The manifests of a verified history, each read when it is needed. */
 export interface ManifestHistory {
@@ -39,9 +40,6 @@ export interface EarlierManifest<Manifest> {
   readonly generation: number;
   readonly manifest: Manifest;
 }
-
-/** Bounds the time of a check that reads earlier manifests. */
-export const SEARCHED_MAX: number = 256;
 
 /** @throws ClientError */
 export async function openHistory(

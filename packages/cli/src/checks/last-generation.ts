@@ -19,8 +19,8 @@ export async function refuseLastGenerations(
   const left = TRANSITIONS_MAX - deployment.mark.generation;
   if (left < 0 || left > TRANSITIONS_RESERVE) return;
   context.printer.note(
-    `Note: after generation ${TRANSITIONS_MAX}, the cluster prunes its history. To keep all of it, ` +
-      'archive the output of witan history --json, or a backup.\n',
+    `Note: after generation ${TRANSITIONS_MAX}, the cluster prunes its history. ` +
+      'To keep all of it, archive the output of witan history --json, or a backup.\n',
   );
   if (context.env['WITAN_STRAND_OLD_PODS'] === 'true') return;
   const { stranded = [] } = (await client.getRotations({ withStranded: true })).seed;

@@ -1,7 +1,6 @@
 /** What the cluster knows about earlier removals, for the checks against stale files (I15). */
 import type { Client, Removals, SettledDeployment } from '@witan/client';
 import type { RemovalKind } from '@witan/manifest';
-import { SEARCHED_MAX } from '../applications/history.ts';
 import type { CommandContext } from '../context.ts';
 
 /** A cluster that has a manifest. */
@@ -10,6 +9,9 @@ export interface Asked {
   readonly client: Client;
   readonly deployment: SettledDeployment;
 }
+
+/** Bounds the time of a check that reads earlier manifests. */
+export const SEARCHED_MAX: number = 256;
 
 /** The number of manifests that a cluster retains, unless they are very large. */
 const RETAINED = 64;

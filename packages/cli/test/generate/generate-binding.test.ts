@@ -128,6 +128,7 @@ describe('an update', () => {
     const strict = await generate('strict', ...again);
     const transitionHash = test.fixture.cluster.head;
     expect(strict.checkpoint).toEqual({ generation: 2, transitionHash });
+    expect(strict).toMatchObject({ checkpointEpoch: 1 });
     expect(strict.approvers).not.toEqual(strict.firstOwners);
     const later = await generate('later', '--keep', test.desk.path('strict', 'manifest.json'));
     expect(later.initdata).toBe(strict.initdata);

@@ -221,7 +221,7 @@ async function readRecords(
   const endsAtMs = performance.now() + timeoutMs;
   let page = first;
   for (;;) {
-    chain.omit(Number(page.omittedUpTo));
+    chain.omit(Math.min(Number(page.omittedUpTo), to - 1));
     const signed = page.records.map(({ transition }) => transitionFromWire(transition));
     verified(() => {
       for (const one of signed) chain.add(one);

@@ -4,7 +4,7 @@
  * verified, against the manifest of that time, which is reached from the floor by approvals alone.
  * If those manifests were pruned, the client follows the owner changes from the owners it knows.
  */
-import { bytesEqual, type Crypto, type Sha256Hex, type ClusterId } from '@witan/core';
+import { bytesEqual, type Crypto, type Sha256Hex } from '@witan/core';
 import {
   checkApprovalsOfHistory,
   checkSeedApprovals,
@@ -29,8 +29,8 @@ import {
 import { fetchManifestParts } from './manifests.ts';
 import { approversAt, type AskPage } from '../trust/owner-history.ts';
 
-/** The update owners of the last manifest that the client has verified. */
-export type KnownApprovers = (cluster: ClusterId) => Promise<FirstOwners | undefined>;
+/** The update owners at a floor, if the client has verified that manifest. */
+export type KnownApprovers = (floor: Floor) => Promise<FirstOwners | undefined>;
 
 /** Whether a response may have been rejected only because the history key was rotated. */
 export function mayBeLaterKey(error: unknown): boolean {
@@ -81,7 +81,7 @@ export async function followSeeds(
   if ([floor, ...links].some(({ generation }) => generation <= omittedUpTo))
     missing.push(`the generations up to ${omittedUpTo}`);
   if (missing.length > 0) {
-    const approvers = await knownApprovers?.(clusterId);
+    const approvers = await knownApprovers?.(floor);
     if (approvers === undefined) throw uncheckedLink(`nothing of ${missing.join(', ')}`);
     const pages = pagesOf(ask, attempt.connection, performance.now() + attempt.timeoutMs);
     await checkBySuccessors(links, fetched, { floor, approvers }, pages, settings.crypto);

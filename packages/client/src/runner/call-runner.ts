@@ -3,7 +3,7 @@
  * returned, and each verified response raises the floor (I6).
  */
 import type { ClusterId } from '@witan/core';
-import type { Floor } from '@witan/manifest';
+import type { Floor, FirstOwners } from '@witan/manifest';
 import { Anchors } from '../connection/anchors.ts';
 import { Connector, type Attempt } from '../connection/connector.ts';
 import type { AppraisalSettings } from '../trust/coordinator-verifier.ts';
@@ -56,11 +56,9 @@ export class CallRunner {
     this.settings = this.connector.settings;
     this.anchors = new Anchors(options.expected ?? {}, this.settings.crypto);
     const ask = options.prover === undefined ? askAsOwner : askAsWorkload;
-    this.guard = new ResponseGuard(this.anchors, this.settings, ask, async (cluster) => {
-      const stored = await options.store?.load(cluster);
-      if (stored === undefined) return options.approvedBuilds?.learnedApprovers;
-      return readApproved(stored.manifest, this.settings.crypto).approvers;
-    });
+    this.guard = new ResponseGuard(this.anchors, this.settings, ask, (floor) =>
+      this.#approversAt(floor),
+    );
   }
 
   close(): void {
@@ -107,6 +105,16 @@ export class CallRunner {
   /** Accepts the Coordinator builds of a verified manifest from now on. */
   learnBuilds({ mark, manifest: { bytes } }: SeenManifest): void {
     this.options.approvedBuilds?.learn(mark, bytes, this.anchors.known.lossEpoch);
+  }
+
+  /** An older manifest may list owners who have left, and the host can write a pod's store. */
+  async #approversAt(floor: Floor): Promise<FirstOwners | undefined> {
+    const { prover, approvedBuilds, store } = this.options;
+    if (prover !== undefined) return approvedBuilds?.approversAt(floor);
+    const stored = await store?.load(floor.clusterId);
+    if (stored?.floor.transitionHash !== floor.transitionHash || stored.hasOlderManifest)
+      return undefined;
+    return readApproved(stored.manifest, this.settings.crypto).approvers;
   }
 
   async #checkOwners(attempt: Attempt, role: 'owner' | 'workload'): Promise<void> {

@@ -49,6 +49,7 @@ export function encodeRecord(deployment: PinnedDeployment): Uint8Array {
     ...(formerHistoryKeys === undefined || formerHistoryKeys.length === 0
       ? {}
       : { formerHistoryKeys: formerHistoryKeys.map(toBase64) }),
+    hasOlderManifest: deployment.hasOlderManifest,
     manifest: toBase64(deployment.manifest),
   };
   return utf8(`${JSON.stringify(record, null, 2)}\n`);
@@ -88,6 +89,7 @@ export function decodeRecord(bytes: Uint8Array, file: string): PinnedDeployment 
       ...(formerHistoryKeys === undefined
         ? {}
         : { formerHistoryKeys: textsOf(formerHistoryKeys).map(fromBase64) }),
+      ...(record.optional('hasOlderManifest') && { hasOlderManifest: true }),
       manifest: bytesIn(record, 'manifest'),
     };
   } catch (cause) {

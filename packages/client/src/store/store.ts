@@ -36,6 +36,8 @@ export interface PinnedDeployment {
   readonly formerHistoryKeys?: readonly Uint8Array[];
   /** The newest manifest that was verified, byte for byte. */
   readonly manifest: Uint8Array;
+  /** Set if the floor has passed the generation of `manifest`. */
+  readonly hasOlderManifest?: true;
   readonly floor: Floor;
   /** The newest full recovery that was seen; absent in the first epoch (I7). */
   readonly recovery?: SeenRecovery;
@@ -162,7 +164,11 @@ export function recordsToWrite(
     .filter((record) => record !== own && record.endpoints.some((one) => taken.has(one)))
     .map((record) => ({ ...record, endpoints: record.endpoints.filter((one) => !taken.has(one)) }));
   const { rootLinks: _, lossEpoch: _loss, recovered: _all, ...record } = newer(own, offered);
-  return [{ ...record, endpoints }, ...losers];
+  const isCurrent = [own, unseen.includes('manifest') ? undefined : given].some(
+    (one) => one?.floor.transitionHash === record.floor.transitionHash && !one.hasOlderManifest,
+  );
+  const { hasOlderManifest: _older, ...rest } = record;
+  return [{ ...rest, endpoints, ...(!isCurrent && { hasOlderManifest: true }) }, ...losers];
 }
 
 function checkAnchors(stored: PinnedDeployment, offered: PinnedDeployment): void {

@@ -28,10 +28,14 @@ export interface VerifiedPart {
    * longer retained the manifests. 0 if this client verified all of them.
    */
   readonly recordedUpTo: number;
+  /** Up to this generation only milestones were seen, so `hashes` may lack some. */
+  readonly omittedUpTo?: number;
 }
 
 /** Version of the JSON format. On any other version, a client verifies the whole history again. */
 const VERSION = 1;
+/** With `omittedUpTo`. Earlier releases would take the missing hashes for a forgery. */
+const VERSION_WITH_GAPS = 2;
 
 /** @throws ClientError CLIENT_HISTORY_FORKED if both end at one generation with different hashes */
 export function laterPart(
@@ -54,7 +58,8 @@ export function newestOf({ hashes }: VerifiedPart): readonly [number, Sha256Hex]
 }
 
 export function partToJson(part: VerifiedPart): object {
-  return { version: VERSION, ...part, hashes: Object.fromEntries(part.hashes) };
+  const version = part.omittedUpTo === undefined ? VERSION : VERSION_WITH_GAPS;
+  return { version, ...part, hashes: Object.fromEntries(part.hashes) };
 }
 
 /**
@@ -62,7 +67,8 @@ export function partToJson(part: VerifiedPart): object {
  * @throws IdError, and what the fields refuse with
  */
 export function partFromJson(part: JsonFields): VerifiedPart | undefined {
-  if (part.field('version').value !== VERSION) return undefined;
+  const omitted = part.optional('omittedUpTo');
+  if (part.field('version').value !== (omitted ? VERSION_WITH_GAPS : VERSION)) return undefined;
   const hashes = part.field('hashes');
   const numbered = hashes
     .object()
@@ -75,6 +81,7 @@ export function partFromJson(part: JsonFields): VerifiedPart | undefined {
     hashes: new Map(numbered.toSorted(([left], [right]) => left - right)),
     epoch: epoch(part.field('epoch').integer(0, Number.MAX_SAFE_INTEGER)),
     keys: sha256Hex(part.field('keys').string()),
+    ...(omitted && { omittedUpTo: omitted.integer(1, GENERATION_MAX) }),
     recordedUpTo: part.field('recordedUpTo').integer(0, GENERATION_MAX),
   };
 }

@@ -32,7 +32,7 @@ export interface Approved {
 export class ApprovedBuilds {
   #known: Approved;
   #needsHistory: boolean;
-  #learnedApprovers: FirstOwners | undefined;
+  #learned: Approved | undefined;
   /** The epoch of the last accepted loss that was followed. */
   #lossEpoch = 0;
   #issued: { readonly tag: string; readonly manifest: Uint8Array } | undefined;
@@ -55,9 +55,10 @@ export class ApprovedBuilds {
     return this.#needsHistory;
   }
 
-  /** From the last manifest under the pinned history key. Measured approvers may have left. */
-  get learnedApprovers(): FirstOwners | undefined {
-    return this.#learnedApprovers;
+  /** Only from a manifest under the pinned history key. Measured approvers may have left. */
+  approversAt({ transitionHash }: Floor): FirstOwners | undefined {
+    const { checkpoint, approvers } = this.#learned ?? {};
+    return checkpoint?.transitionHash === transitionHash ? approvers : undefined;
   }
 
   /** The cluster whose owners approved the builds. They must not serve the pod for another one. */
@@ -86,7 +87,7 @@ export class ApprovedBuilds {
     this.advance(next, isAfterLoss);
     if (this.#known.checkpoint?.transitionHash !== transitionHash) return;
     this.#needsHistory = false;
-    this.#learnedApprovers = approved.approvers;
+    this.#learned = next;
   }
 
   /** Keeps the manifest that came with a pod's credentials, for `confirm`. */

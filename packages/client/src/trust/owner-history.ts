@@ -84,7 +84,9 @@ export async function followOwners(
   const isFar = generation - (checkpoint?.generation ?? 1) > LINKED_MAX;
   if (checkpoint !== undefined && isFar) await checkPosition(known, newest.transition, ask, crypto);
   else if (checkpoint !== undefined) for await (const _linked of records(false));
-  if (isFar && !isApproved(newest.transition)) {
+  // Without the epoch, only the hash links rule out the owners of a history that was given up.
+  const maySkip = checkpoint === undefined || known.checkpointEpoch !== undefined;
+  if (isFar && maySkip && !isApproved(newest.transition)) {
     approvers = await approversAt({ ...known, clusterId }, generation - 1, ask, crypto);
   } else if (!isApproved(newest.transition)) {
     // The owners have changed. Each approved manifest names those who approve the next ones.

@@ -23,7 +23,7 @@ export function partToKeep({ settled, manifests }: VerifyFacts): VerifiedPart | 
   const last = deployment.mark.generation - 1;
   const newest = history.history.transitions.find(({ generation }) => generation === last);
   if (newest === undefined) return history.since;
-  const { hashes: all } = history.history;
+  const { hashes: all, omittedUpTo } = history.history;
   const named = new Set<Sha256Hex>([
     ...all.slice(last - 1, last),
     ...history.recovered.recoveries.map(({ from }) => from.transitionHash),
@@ -38,5 +38,11 @@ export function partToKeep({ settled, manifests }: VerifyFacts): VerifiedPart | 
   }
   const keys = hashOfKeys(history.keys, nodeCrypto);
   const judged = { recordedUpTo: recordedUpTo(history, manifests, last) };
-  return { hashes, epoch: newest.epoch, keys, ...judged };
+  return {
+    hashes,
+    epoch: newest.epoch,
+    keys,
+    ...judged,
+    ...(omittedUpTo !== undefined && { omittedUpTo }),
+  };
 }

@@ -18,6 +18,6 @@ export function knownFromPart(part: VerifiedPart): KnownHistory {
   const hashes: Sha256Hex[] = [];
   for (const [generation, hash] of part.hashes) hashes[generation - 1] = hash;
   const [, head] = newestOf(part);
-  const { keys, epoch } = part;
-  return { history: { transitions: [], hashes, head }, epoch, keys, since: part };
+  const { keys, epoch, omittedUpTo = 0 } = part;
+  return { history: { transitions: [], hashes, head, omittedUpTo }, epoch, keys, since: part };
 }

@@ -20,7 +20,7 @@ import { GENERATION_MAX } from '../limits.ts';
 export interface VerifiedHistory {
   /** In ascending order. Generation n is at index n-1 unless some are omitted. */
   readonly transitions: readonly Transition[];
-  /** The hash of generation n is at index n-1. The array has holes where transitions are omitted. */
+  /** The hash of generation n is at index n-1, with holes where transitions are omitted. */
   readonly hashes: readonly Sha256Hex[];
   /** Hash of the newest; `NO_TRANSITION` for an empty history. */
   readonly head: Sha256Hex;

@@ -27,7 +27,7 @@ export interface ClusterBinding {
   readonly approvers?: FirstOwners;
   /** Only this manifest and its successors approve builds. */
   readonly checkpoint?: Checkpoint;
-  /** The cluster's epoch at the checkpoint, if not the first. Older initializers ignore it. */
+  /** The cluster's epoch at the checkpoint. Older initializers ignore it. */
   readonly checkpointEpoch?: number;
 }
 

@@ -35,10 +35,17 @@ export interface Witnesses {
 export function isConfirmed(history: History, witnesses: Witnesses, crypto: Crypto): boolean {
   const { keeper, authorisations, unproven, shareThreshold } = witnesses;
   if (forkedFloor(history, [...authorisations, ...unproven], crypto) !== undefined) return false;
+  // A forged state can claim that any transition was pruned, so such a floor never vouches.
+  const isRetained = (floor: Floor | undefined): boolean =>
+    transitionAt(history.transitions, floor?.generation ?? 0) !== undefined;
   if (keeper !== undefined) {
-    return keeper.kind === 'kept' && divergence(history, keeper.kept.mark, crypto) === undefined;
+    return (
+      keeper.kind === 'kept' &&
+      isRetained(keeper.kept.mark) &&
+      divergence(history, keeper.kept.mark, crypto) === undefined
+    );
   }
-  const hasFloor = authorisations.some(({ floor }) => (floor?.generation ?? 0) > 0);
+  const hasFloor = authorisations.some(({ floor }) => isRetained(floor));
   return hasFloor && authorisations.length >= shareThreshold;
 }
 

@@ -2,7 +2,7 @@
  * Replays an earlier incarnation's log to its final state. This includes the uncommitted tail: a
  * majority may have stored it, and it may take effect as it would after any election.
  */
-import { generation, type Crypto } from '@witan/core';
+import { generation, bytesEqual, type Crypto, type ClusterId, type Secret } from '@witan/core';
 import {
   checkApprovalsOfHistory,
   checkSeedApprovals,
@@ -32,6 +32,7 @@ import type { OpenedLog } from './ports.ts';
 export interface ReplayOptions {
   readonly crypto: Crypto;
   readonly machine: StateMachineOptions;
+  readonly historyPublicKey: (seed: Secret, clusterId: ClusterId) => Uint8Array;
   readonly onEvent: (event: string, fields: Readonly<Record<string, string | number>>) => void;
   /** Called with a state that names a missing seed. That state contains the seed's shares. */
   readonly onSeedMissing?: (machine: StateMachine) => void;
@@ -83,8 +84,8 @@ export function replayFormerLog(former: OpenedLog, options: ReplayOptions): Reco
   const state = stateOf(keyring, begun, options, align);
   applyAll(state, snapshot, former, options);
   const { machine } = state;
-  checkSeeds(machine, options);
   ring.forgetLater(machine.rotations.seeds.number);
+  checkSeeds(machine, ring, options);
   const { isBackup = false } = former;
   const voters = isBackup
     ? machine.slots.map((slot) => ({ slot, incarnation }))
@@ -112,9 +113,9 @@ export function replayFormerLog(former: OpenedLog, options: ReplayOptions): Reco
  * Verifies that the owners approved every seed after the first. A host that knows the first seed,
  * and therefore its history key, could have forged the disks.
  *
- * @throws ManifestError as `checkSeedApprovals` and `checkApprovalsOfHistory`
+ * @throws ManifestError as `checkSeedApprovals` and `checkApprovalsOfHistory`; ReplicaError
  */
-function checkSeeds(machine: StateMachine, options: ReplayOptions): void {
+function checkSeeds(machine: StateMachine, ring: SeedRing, options: ReplayOptions): void {
   const { crypto } = options;
   const keys = machine.historyKeys;
   if (keys === undefined || keys.links.length === 0) return;
@@ -125,6 +126,13 @@ function checkSeeds(machine: StateMachine, options: ReplayOptions): void {
   };
   checkApprovalsOfHistory(history, manifestOf, crypto);
   checkSeedApprovals(keys.links, history, manifestOf, crypto);
+  // A link whose manifest is gone could name the real seed, together with a key of the forger.
+  if (bytesEqual(keys.newest, options.historyPublicKey(ring.current.seed, machine.clusterId)))
+    return;
+  const message = 'the history key of this log does not derive from its seed';
+  throw new ReplicaError('REPLICA_RECORDS_UNREADABLE', message, {
+    fields: { check: 'history key' },
+  });
 }
 
 /** The state that the next epoch starts with, sealed under that epoch's keys (I7, I8). */

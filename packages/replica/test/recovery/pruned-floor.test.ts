@@ -11,7 +11,7 @@ import {
   type State,
 } from '@witan/state-machine/testing';
 import { expect, it } from 'vitest';
-import { forkedFloor } from '../../src/recovery/confirmation.ts';
+import { forkedFloor, isConfirmed } from '../../src/recovery/confirmation.ts';
 import type { Authorisation } from '../../src/recovery/decide-recovery.ts';
 
 function updated(state: State): State {
@@ -26,11 +26,10 @@ it('accepts the history that the floor is part of, and refuses a fork from befor
   const obstacleOf = (state: State) => {
     const { clusterId, generation, transitions, recoveries, historyKeys } = state;
     const pruned = { transitions: transitions.toSpliced(1, 1), manifestBytes: () => undefined };
-    return forkedFloor(
-      { clusterId, generation, recoveries, historyKeys, ...pruned },
-      given,
-      nodeCrypto,
-    );
+    const history = { clusterId, generation, recoveries, historyKeys, ...pruned };
+    const witnesses = { keeper: undefined, authorisations: given, unproven: [], shareThreshold: 1 };
+    expect(isConfirmed(history, witnesses, nodeCrypto)).toBe(false);
+    return forkedFloor(history, given, nodeCrypto);
   };
   expect(obstacleOf(updated(reopened(seen)))).toBeUndefined();
   expect(obstacleOf(updated(updated(reopened(before))))).toMatchObject({ code: 'BELOW_FLOOR' });

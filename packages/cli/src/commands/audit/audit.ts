@@ -85,7 +85,8 @@ async function approvalsOfHistory(client: Client, generation: number) {
   const { history } = await client.getHistory();
   const transition = history.transitions.find((one) => one.generation === generation);
   if (transition === undefined) {
-    const expected = `a generation from ${(history.omittedUpTo ?? 0) + 1} to ${history.hashes.length}`;
+    const { omittedUpTo = 0, hashes } = history;
+    const expected = `a generation from ${omittedUpTo + 1} to ${hashes.length}`;
     const fields = { option: '--generation', expected, found: generation };
     throw new CliError('CLI_USAGE', 'the cluster has no manifest of this generation', { fields });
   }

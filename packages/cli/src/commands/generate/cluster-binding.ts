@@ -108,7 +108,7 @@ export async function chooseBinding(
         ...pinOf(cluster),
         approvers: current,
         checkpoint,
-        ...(epoch > 1 && { checkpointEpoch: epoch }),
+        checkpointEpoch: epoch,
       },
       warnings: [],
     };

@@ -49,12 +49,13 @@ export async function history(context: CommandContext, options: HistoryOptions):
       `${record.manifestDigest.slice(0, 16)}…`,
       record.approvedBy.map((owner) => nameOf(owner) ?? `${owner.slice(0, 12)}…`).join(', '),
     ]);
+    const since = omittedUpTo === undefined ? '' : ` after generation ${omittedUpTo}`;
     const head = ['GEN', 'EPOCH', 'TIME (LEADER)', 'TRANSITION', 'MANIFEST', 'APPROVED BY'];
     context.printer.result<'History'>(
       { ok: true, simulated, transitions: records, recoveries: recoveriesToJson(recoveries) },
       `${simulated ? SIMULATED_WARNING : ''}${table([head, ...rows])}` +
         describeRecoveries(recoveries, nameOf) +
-        `The chain is unbroken${omittedUpTo ? ` after generation ${omittedUpTo}` : ''} and signed by the cluster.\n`,
+        `The chain is unbroken${since} and signed by the cluster.\n`,
     );
   } finally {
     client.close();

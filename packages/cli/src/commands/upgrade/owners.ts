@@ -7,7 +7,7 @@ import {
   type SettledDeployment,
 } from '@witan/client';
 import { epoch, fromUtf8, slotName, utf8 } from '@witan/core';
-import { approvalRule, type ValidatedManifest } from '@witan/manifest';
+import { approvalRule, TRANSITIONS_MAX, type ValidatedManifest } from '@witan/manifest';
 import { storeManifest } from '../../applications/history.ts';
 import { manifestChange, slotChange, type Change } from '../../approvals/change.ts';
 import { sendEach } from '../../approvals/one-by-one.ts';
@@ -28,6 +28,7 @@ import type { Documents } from '../../protections/documents.ts';
 import { reviewOfUpdate, showReview } from '../../protections/review.ts';
 import { parseStored } from '../../manifests/manifest-file.ts';
 import { allowingForSkew } from '../../checks/clocks.ts';
+import { refuseLastGenerations } from '../../checks/last-generation.ts';
 
 /** Options for reaching the cluster and signing. */
 export interface OwnerOptions extends TrustOptions {
@@ -119,6 +120,9 @@ export class Owners {
     documents: Documents,
   ): Promise<void> {
     const { clusterId, transitionHash: previousTransition, manifest } = state.deployment;
+    // Earlier generations are not held back, because only an upgrade lifts the limit.
+    if (state.deployment.mark.generation === TRANSITIONS_MAX)
+      await refuseLastGenerations({ ...state, context: this.#context }, next);
     const path = join(this.#options.out, 'proposed-manifest.json');
     await writeOutput({ path, content: next.bytes });
     this.review(state, next, documents);

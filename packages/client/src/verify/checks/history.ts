@@ -25,7 +25,8 @@ export function checkHistory({ settled }: VerifyFacts): Outcome {
   const rest =
     omittedUpTo === undefined
       ? ''
-      : `; up to generation ${omittedUpTo} only the first, owner changes, seed rotations and recoveries`;
+      : `; up to generation ${omittedUpTo} only the first, ` +
+        'owner changes, seed rotations and recoveries';
   return passed(
     `${count} transition${count === 1 ? '' : 's'}, newest ${short(history.head)}${rest}`,
   );

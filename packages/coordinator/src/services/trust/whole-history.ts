@@ -75,7 +75,7 @@ function noManifest(): PublicError {
 }
 
 export function historyPruned(generation: number): PublicError {
-  const message = `the history is pruned up to generation ${generation}; use version 0.4.0 or later`;
+  const message = `the history is pruned up to generation ${generation}; upgrade this client`;
   return new PublicError('FAILED_PRECONDITION', 'HISTORY_PRUNED', message);
 }
 
