@@ -190,7 +190,7 @@ describe('the table (I10)', () => {
   it('forgets a certificate with its record', () => {
     const state = heldState();
     const serialOf = (at: number): string => key(10_000 + at);
-    for (let at = 0; at <= ISSUED_WITNESSES + 1; at += 1) {
+    for (let at = 0; at <= 2 * ISSUED_WITNESSES; at += 1) {
       const notBeforeMs = unixMillis((at === 0 ? 1 : 10) * DAY_MS);
       const times = { notBeforeMs, notAfterMs: unixMillis(notBeforeMs + DAY_MS) };
       const ids = { requestKey: key(10_000 + at), serial: serialOf(at) };
