@@ -2,8 +2,8 @@
 import { parseArgs } from 'node:util';
 import { CLUSTERS, playLifetime, type Size } from './lifetime/run.ts';
 
-const USAGE = `Plays a company's upgrades, previews, CronJobs and rotations on a virtual clock. Fails on any
-refusal, and on a table that would outgrow its limit or a replica's memory.
+const USAGE = `Plays a company's upgrades, previews, CronJobs and rotations on a virtual clock.
+Fails on any refusal, and on a table that would outgrow its limit or a replica's memory.
 
 Usage: npm run sim -- lifetime [OPTIONS]
 
