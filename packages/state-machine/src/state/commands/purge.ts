@@ -58,9 +58,9 @@ export const PURGE: ApprovedCommandType<PurgeCommand, Purged, PurgeAction> = app
 
   effect(command, { view, crypto }) {
     const { items, approvals, timeMs } = command;
-    const groups = Object.groupBy(items, ({ kind }) => kind);
-    const { secret: secrets = [], volume = [], 'transit-key': keys = [] } = groups;
-    const volumes = volume
+    const of = (kind: UnusedItem['kind']): UnusedItem[] => items.filter((one) => one.kind === kind);
+    const [secrets, keys] = [of('secret'), of('transit-key')];
+    const volumes = of('volume')
       .flatMap(({ name }) => volumeNameOfText(name) ?? [])
       .map((name) => changedVolume(view, { ...name, action: 'erase' }));
     const events: LeafEvent[] = [
