@@ -10,8 +10,7 @@ import { sourceTrees, walk, SyntaxKind, type Node } from './ast.ts';
 import { listPackages, readText } from './files.ts';
 import { type Finding, type GateReport } from './gate.ts';
 
-/** I17 is not met yet, so no test can cite it. */
-const invariantCount = 16;
+const invariantCount = 17;
 const pagePath = 'docs/reference/errors.md';
 
 interface Loose {
