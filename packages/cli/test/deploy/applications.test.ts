@@ -322,7 +322,13 @@ describe('a call to another application', () => {
     expect(callsOf('posts')).toEqual([{ name: 'api.shop', port: 80 }]);
     const job = { session: { active: { manifest: active() } }, options: {} } as ReleaseJob;
     for (const application of ['shop', 'blog']) {
-      await expect(refuseLosses(job, { application, secrets: new Map() })).rejects.toMatchObject({
+      await expect(
+        refuseLosses(
+          job,
+          { application, secrets: new Map(), part: partOf(active(), application) },
+          [],
+        ),
+      ).rejects.toMatchObject({
         fields: { found: 'posts can no longer call api.shop:80' },
       });
     }

@@ -116,8 +116,20 @@ it.each([
   [['api-key'], 'imported-secrets'],
   [[KEY], 'CLI_SECRETS_MISSING'],
 ])('checks a release that leaves with the secrets %j', async (importedSecrets, expected) => {
-  const { job } = shop(importedSecrets.length === 0 ? {} : { importedSecrets });
-  expect(await stopOf(refuseLosses(job, { application: 'shop', secrets: new Map() }))).toBe(
-    expected,
-  );
+  const { job, first } = shop(importedSecrets.length === 0 ? {} : { importedSecrets });
+  expect(
+    await stopOf(refuseLosses(job, { ...first, application: 'shop', secrets: new Map() }, [])),
+  ).toBe(expected);
+});
+
+it('checks a release that leaves after it was uninstalled (I16)', async () => {
+  const { job, first } = shop({ importedSecrets: ['api-key'] });
+  const removed = { ...first, application: 'removed' };
+  expect(await stopOf(refuseLosses(job, removed, []))).toBe('imported-secrets');
+});
+
+it('stops a release from leaving without the values of a failed upgrade (I16)', async () => {
+  const { job, first } = shop();
+  const current = { ...first, application: 'shop' };
+  expect(await stopOf(refuseLosses(job, current, [KEY]))).toBe('earlier-values');
 });

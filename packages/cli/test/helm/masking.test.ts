@@ -12,6 +12,7 @@ it.each([
     'postgresql at shop-postgres: #',
   ],
   ['password', 'postgres', 'postgres/templates/a.yaml', 'postgres/templates/a.yaml'],
+  ['password', 'swordfish', 'a%3Aswordfish%40db "a\\nswordfish"', 'a%3A#%40db "a\\n#"'],
   ['username', 'postgres', 'psql -U postgres', 'psql -U postgres'],
   ['url', 'https://hooks/T0k3n', 'xhttps://hooks/T0k3nx', 'x#x'],
   ['password', '', 'nothing', 'nothing'],

@@ -19,16 +19,26 @@ const NOT_PORTABLE = {
   brokerSecrets: 'broker-secrets',
 };
 
-/** @throws CliError CLI_PROTECTION_DROPPED, CLI_HELD_VALUE_EXPOSED, CLI_SECRETS_MISSING */
+/**
+ * @param earlier the generated values that only other revisions have
+ * @throws CliError CLI_PROTECTION_DROPPED, CLI_HELD_VALUE_EXPOSED, CLI_SECRETS_MISSING
+ */
 export async function refuseLosses(
   job: ReleaseJob,
-  { application, secrets }: Pick<Revision, 'application' | 'secrets'>,
+  { application, secrets, part: recorded }: Pick<Revision, 'application' | 'secrets' | 'part'>,
+  earlier: readonly string[],
 ): Promise<void> {
   const { session, options } = job;
   if (session.active === undefined) return;
   const { manifest } = session.active;
-  const part = partOf(manifest, application);
-  refuseWeakenings([...lostGrants(part), ...lostCalls(manifest, part)], options);
+  const listed = partOf(manifest, application);
+  // A release that was uninstalled with its history is not in the manifest.
+  const part = listed.workloads.size > 0 ? listed : recorded;
+  const values = earlier.map((name) => ({
+    id: 'earlier-values',
+    text: `${name} is deleted with the only revisions that have it`,
+  }));
+  refuseWeakenings([...lostGrants(part), ...lostCalls(manifest, part), ...values], options);
   refuseExposingShared(manifest, application, [...secrets.keys()], options.exposeSecret);
   // Another application's rules can prevent the removal, which must not fail after Helm's part.
   withRevisions(manifest, application, { part: NO_PART, list: undefined });

@@ -8,7 +8,7 @@ import {
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { objectsIn, podOf, type KubeObject } from '../../kubernetes/objects.ts';
-import type { Recorded } from '../../revisions/held-values.ts';
+import { onlyInRevisions, type Recorded } from '../../revisions/held-values.ts';
 import { renderingOf, type RecordedRendering } from '../../revisions/rendering.ts';
 import type { Revision } from '../../revisions/revision.ts';
 import { deleteRecreated } from '../../rollout/plan.ts';
@@ -46,7 +46,7 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
         });
       }
       await startRun(job, history, revisions);
-      await refuseLosses(job, revisions.current);
+      await refuseLosses(job, revisions.current, onlyInRevisions(recorded));
       // The host gets no value before these checks have passed.
       const checked = objectsIn(rendering.files, helm.namespace).filter((one) => !isHook(one));
       const planned = await validate(job, checked);

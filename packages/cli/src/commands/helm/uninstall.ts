@@ -5,7 +5,7 @@ import { withRevisions } from '../../applications/merge.ts';
 import { applicationsOf, NO_PART } from '../../applications/parts.ts';
 import { removeApplication } from '../../approvals/application-update.ts';
 import type { CommandContext } from '../../context.ts';
-import { requireApproved, signingOptions, withReader } from '../../rollout/session.ts';
+import { requireApproved, signingOptions, withReader, writeActive } from '../../rollout/session.ts';
 import { CliError } from '../../errors.ts';
 import { onlyInRevisions, type Recorded } from '../../revisions/held-values.ts';
 import { writeOutput } from '../../files.ts';
@@ -104,6 +104,7 @@ export async function removeRelease(
     );
   const removed = isListed ? await removeApplication(context, application, options) : undefined;
   const generation = removed && requireApproved(session, removed).generation;
+  if (removed !== undefined && !isDryRun) await writeActive(session, removed);
   const done = generation === undefined ? '' : `Application ${application} is removed.\n`;
   context.printer.result<'Helm'>(
     { ok: true, release, namespace, application, generation, ...(isDryRun && { dryRun: true }) },

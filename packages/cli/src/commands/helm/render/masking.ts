@@ -7,8 +7,8 @@ export const PLACEHOLDER = 'held-by-witan';
 
 /** Stands for the placeholder, in which a later value could match. */
 const MARK = '\0';
-/** Not inside a word or a name such as `shop-postgres`, but also behind a flag such as `-p`. */
-const WORD_START = String.raw`(?:(?<![A-Za-z0-9]-?)|(?<=\s-[a-z]))`;
+/** Not inside a word or a name such as `shop-postgres`, but also behind `-p` or an escape. */
+const WORD_START = String.raw`(?:(?<![A-Za-z0-9]-?)|(?<=\s-[a-z]|%[0-9A-Fa-f]{2}|\\[nrt]))`;
 /** Helm's errors name the chart before its templates. */
 const WORD_END = '(?![A-Za-z0-9]|/templates/)';
 
