@@ -1,5 +1,6 @@
 /** A cluster from before state version 5, which keeps a mesh CA for each update (I17). */
-import { MANIFESTS_KEPT_MAX } from '@witan/state-machine';
+import { finishSlices } from '@witan/core';
+import { MANIFESTS_KEPT_MAX, type StateView } from '@witan/state-machine';
 import { expect, it } from 'vitest';
 import { ClusterRevocations } from '../../src/services/trust/revocations.ts';
 import { DAY_MS, Pki, type Chain } from '../support/pki.ts';
@@ -66,11 +67,25 @@ it('keeps one record for a key that renews at every update, and can revoke them 
   expect(pki.verdicts(await pki.certify('web'), ...web.slice(-1))).toEqual(['valid', 'revoked']);
   expect(pki.follower?.encodeSnapshot()).toEqual(pki.machine.encodeSnapshot());
 
-  const { issuers } = revokedByIssuer(pki.machine, pki.machine.certificates, pki.nowMs, 0);
+  const { issuers } = finishSlices(
+    revokedByIssuer(pki.machine, pki.machine.certificates, pki.nowMs, 0),
+  );
   expect(withinBudget(issuers, Infinity).map(({ ca }) => ca.generation)).toEqual([1, 53]);
 
   // Too little room: CAs whose certificates were all renewed lose their CRLs first.
   pki.revocations = new ClusterRevocations(pki.cluster, pki.clock, 7_000);
   expect(pki.revocations.current().listsLeftOut).toBeGreaterThan(0);
   expect(pki.verdicts(batch, ...db.slice(-1))).toEqual(['valid', 'valid']);
+});
+
+it('yields to other work while it scans many records', async () => {
+  const pki = await existing();
+  await pki.certify('web');
+  const [record] = pki.machine.issued();
+  const view = {
+    issued: () => Array.from({ length: 10_000 }, () => record),
+    revocationOf: () => undefined,
+  };
+  const scan = revokedByIssuer(view as unknown as StateView, pki.machine.certificates, pki.nowMs);
+  expect([scan.next().done, scan.next().done, scan.next().done]).toEqual([false, false, true]);
 });

@@ -1,5 +1,5 @@
 /** Decides which mesh CAs get a CRL, and what each one lists. */
-import type { UnixMillis } from '@witan/core';
+import type { Slices, UnixMillis } from '@witan/core';
 import {
   mergedInto,
   type CertificatesView,
@@ -22,6 +22,8 @@ const LARGE_SHARE = 1 / 16;
 
 /** Far more entries than all lists hold. Beyond them, the CAs concerned get no list (I10). */
 const MERGED_MAX = 400_000;
+/** Records and merged certificates in one slice. */
+const SLICE = 4096;
 
 /** A revoked certificate. */
 export interface RevokedIdentity extends IssuedIdentity {
@@ -41,12 +43,13 @@ export interface Issuer {
   isOmitted: boolean;
 }
 
-export function revokedByIssuer(
+/** The result is void if the manifest, the CAs or the revocations change between two slices. */
+export function* revokedByIssuer(
   view: StateView,
   table: CertificatesView,
   nowMs: number,
   mergedMax: number = MERGED_MAX,
-): { readonly issuers: readonly Issuer[]; readonly revoked: readonly RevokedIdentity[] } {
+): Slices<{ readonly issuers: readonly Issuer[]; readonly revoked: readonly RevokedIdentity[] }> {
   const { cas, prepared } = table;
   const issuers = [...cas, ...(prepared ? [prepared] : [])].map((ca, at): Issuer => {
     const neededUntilMs = at >= cas.length - RECENT_CAS ? Number.MAX_SAFE_INTEGER : 0;
@@ -64,7 +67,9 @@ export function revokedByIssuer(
   let [mergedLeft, omittedFrom] = [mergedMax, Infinity];
   const cutMs = Math.floor(Math.min(nowMs, loggedMs) / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
   const revoked: RevokedIdentity[] = [];
+  let steps = 0;
   for (const record of records) {
+    if (++steps % SLICE === 0) yield;
     const issuer = issuers[table.issuerOf(record)];
     if (issuer === undefined || record.notAfterMs < cutMs) continue;
     const revokedAt = view.revocationOf(record)?.timeMs ?? table.lostNames.get(record.serial);
@@ -79,12 +84,17 @@ export function revokedByIssuer(
       continue;
     }
     for (const { issuer: at, serial, notAfterMs } of mergedInto(table, record)) {
+      if (++steps % SLICE === 0) yield;
       if (notAfterMs < cutMs) continue;
       issuers[at]?.entries.push({ serial, revokedAt });
       mergedLeft -= 1;
     }
   }
-  for (const one of issuers) one.isOmitted ||= !one.isCurrent && one.ca.generation >= omittedFrom;
+  for (const [at, one] of issuers.entries()) {
+    // A full table may have given up a revoked record during the scan.
+    one.isOmitted ||= table.cas[at]?.records === 'distrusted';
+    one.isOmitted ||= !one.isCurrent && one.ca.generation >= omittedFrom;
+  }
   const inUse = issuers.filter(({ ca, isCurrent }) => isCurrent || ca.lastNotAfterMs > nowMs);
   return { issuers: inUse, revoked };
 }

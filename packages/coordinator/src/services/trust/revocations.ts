@@ -136,7 +136,7 @@ export class ClusterRevocations {
     const cluster = this.#cluster;
     const view = cluster.state.machine;
     const table = yield* certificatesOf(view);
-    const { issuers, revoked } = revokedByIssuer(view, table, now);
+    const { issuers, revoked } = yield* revokedByIssuer(view, table, now);
     const roots = rootSigners(cluster);
     // No trusted root covers the CAs of a retired seed.
     const counting = issuers.filter(({ ca }) => seedOf(cluster, ca.seed) !== undefined);
