@@ -10,9 +10,9 @@ import { Desk } from '../support/desk.ts';
 
 const [OURS, LOST] = ['ab'.repeat(32), 'cd'.repeat(32)];
 
-function backup(cluster: string, timeMs: number, commitIndex = 9): Uint8Array {
+function backup(cluster: string, timeMs: number, commitIndex = 9, inEpoch = 1): Uint8Array {
   const { privateKey: key, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  const position = { epoch: epoch(1), commitIndex, generation: generation(1) };
+  const position = { epoch: epoch(inEpoch), commitIndex, generation: generation(1) };
   const header = {
     floor: { clusterId: clusterId(cluster), ...position, transitionHash: NO_TRANSITION },
     term: 2,
@@ -32,6 +32,7 @@ it("keeps the saved one, the newest others, and all that are not this cluster's"
   const kept = {
     'saved.backup': backup(OURS, 1),
     'b.backup': backup(OURS, 9),
+    'given-up.backup': backup(OURS, 2, 9, 3),
     'lost.backup': backup(LOST, 2),
     'text.backup': 'text',
     'archive.bin': backup(OURS, 2),

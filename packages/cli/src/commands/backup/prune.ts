@@ -23,12 +23,14 @@ export async function pruneBackups(
   clusterId: string,
   keep: number,
 ): Promise<readonly string[]> {
+  // A restore without a floor can lower the epoch. The backups that it gave up would always win.
+  const { epoch } = (await readBackupFile(saved)).header.floor;
   const others: (Floor & { readonly path: string; readonly timeMs: number })[] = [];
   for (const name of await readdir(dirname(saved))) {
     const path = join(dirname(saved), name);
     if (!name.endsWith('.backup') || resolve(path) === resolve(saved)) continue;
     const header = (await readBackupFile(path).catch(() => undefined))?.header;
-    if (header?.floor.clusterId === clusterId)
+    if (header?.floor.clusterId === clusterId && header.floor.epoch <= epoch)
       others.push({ ...header.floor, path, timeMs: header.timeMs });
   }
   // The host controls the time in a header, so that only breaks ties.
