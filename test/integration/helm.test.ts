@@ -272,6 +272,19 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     expect([await accepted('job'), await passwordOfJob()]).toEqual([1, PASSWORD]);
   });
 
+  it('deletes the held values of a release with --delete-data, except in a dry run', async () => {
+    const state = async (): Promise<string | undefined> => {
+      const { stdout } = await ask('secret', 'list', '--json');
+      const { secrets } = JSON.parse(stdout) as { secrets: { name: string; state: string }[] };
+      return secrets.find(({ name }) => name === 'default/preview/password')?.state;
+    };
+    await succeeds(host.helm('install preview --hold-secrets --set password=only-for-a-preview'));
+    await succeeds(host.helm('uninstall preview --delete-data --dry-run'));
+    expect([await accepted('preview'), await state()]).toEqual([1, 'set']);
+    await succeeds(host.helm('uninstall preview --delete-data'));
+    expect([await accepted('preview'), await state()]).toEqual([undefined, 'deleted']);
+  });
+
   it('waits for a second owner with exit code 6, and then continues', async () => {
     const manifest = await active();
     const publicKey = readFileSync(host.path('keys/bob.pub.pem'), 'utf8');

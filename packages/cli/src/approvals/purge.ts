@@ -11,6 +11,9 @@ import type { Updated, UpdateOptions } from './submit.ts';
 /** Updates of other applications that may come between signing and sending. */
 const CONFLICTS_MAX = 128;
 
+/** The first state version that can purge. */
+const PURGING_SINCE = 5;
+
 /** A change after which the owners have to act again. */
 interface Unfinished {
   readonly names: readonly string[];
@@ -46,6 +49,18 @@ export async function purgeItems(
   return undefined;
 }
 
+/** Call this before anything is removed. @throws CliError CLI_USAGE; ClientError */
+export async function requirePurging(client: Client): Promise<void> {
+  const { versionInUse, members } = await client.getMembers();
+  const old = members.filter(({ version }) => Math.max(version, versionInUse) < PURGING_SINCE);
+  if (old.length === 0) return;
+  const message =
+    'these Coordinators are unreachable or too old to delete data; run witan upgrade, or omit ' +
+    '--delete-data';
+  const slots = old.map(({ slot }) => slot).join(', ');
+  throw new CliError('CLI_USAGE', message, { fields: { slots } });
+}
+
 /**
  * Removes an application, and then deletes its held values and the volumes and transit keys of its
  * workloads. Values from `witan secret set`, and those that another workload receives, stay.
@@ -60,8 +75,7 @@ export async function removeWithData(
 ): Promise<Updated> {
   const { client } = await trusted(context, options);
   try {
-    // Fails before the removal if the replica is too old to purge.
-    await client.listUnused();
+    await requirePurging(client);
     const { names, prefixes } = await dataOf(context, client, application);
     const patterns = [...names.keys(), ...prefixes.map((one) => `'${one}*'`)].join(' ');
     // Afterwards the cluster no longer knows whose they were, so an interrupted run needs this.

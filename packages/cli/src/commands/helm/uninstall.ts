@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { withRevisions } from '../../applications/merge.ts';
 import { applicationsOf, NO_PART } from '../../applications/parts.ts';
 import { removeApplication } from '../../approvals/application-update.ts';
+import { requirePurging } from '../../approvals/purge.ts';
 import type { CommandContext } from '../../context.ts';
 import { requireApproved, signingOptions, withReader, writeActive } from '../../rollout/session.ts';
 import { CliError } from '../../errors.ts';
@@ -39,6 +40,7 @@ export async function helmUninstall(
     const last = history.at(-1);
     const unfinished = await readFile(path, 'utf8').catch(() => undefined);
     const application = await withReader(session, async (reader) => {
+      if (deleteData && reader !== undefined) await requirePurging(reader.client);
       const named = job.options.application ?? unfinished;
       const options = { ...job.options, ...(named !== undefined && { application: named }) };
       const recorded = await findApplication({ ...job, options }, reader, history);
