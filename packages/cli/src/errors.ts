@@ -145,6 +145,8 @@ const USAGE_ERRORS = {
   CLI_SECRET_UNKNOWN: 'no workload uses this secret; check the name against the active manifest',
   CLI_SEED_COMMITMENT_DIFFERS:
     "the cluster's next seed does not match the given commitment; compare the commitment in witan rotate status with the other owners",
+  CLI_MESH_CA_INCOMPLETE:
+    'a mesh CA has lost records, so this update would also lock out the pods of other applications until they renew or restart; first run the steps of witan rotate mesh-ca, or set WITAN_STRAND_OLD_PODS=true if the update cannot wait',
   CLI_PODS_TOO_OLD:
     'running pods of version 0.3.0 or earlier cannot follow a seed rotation under this manifest, and would stop renewing; deploy these workloads with this version and retry five minutes later, or pass --strand-old-pods and replace their pods afterwards',
   CLI_SEED_NOT_PREPARED:
@@ -176,7 +178,7 @@ const REFUSED_ERRORS = {
   CLI_REFERENCE_VALUES_UNAPPROVED:
     'too few owners have signed the published reference values; get the file from the owner who installed the cluster, review it, and pass --reference-values',
   CLI_CLUSTER_NOT_OWNED:
-    'the active manifest does not go back to one that your key approved; get the manifest from another owner, and run witan verify --manifest FILE first',
+    'the active manifest does not go back to one that your key approved, among the last 64; get the active manifest from another owner, run witan verify --manifest FILE first, and in a pipeline keep the configuration directory between runs',
   CLI_HELM_REVISION_UNSIGNED:
     'no retained record matches this revision in Helm’s storage, so nothing was changed; install its chart and values with witan helm upgrade',
   CLI_OTHER_FIRST_OWNERS:

@@ -31,7 +31,12 @@ export * from './document/revision.ts';
 export { heldName, isHeldName, isImportedName, versionsOf } from './document/secrets.ts';
 export * from './document/types.ts';
 export * from './document/accepted.ts';
-export { changesAuthority, losesNames, withdrawnWorkloads } from './document/withdrawn.ts';
+export {
+  changesAuthority,
+  losesNames,
+  narrowedWorkloads,
+  withdrawnWorkloads,
+} from './document/withdrawn.ts';
 export { generationOfSerial, workloadSerial } from './serial.ts';
 
 export { addressRangeOf, coveredServices } from './document/mesh-names.ts';

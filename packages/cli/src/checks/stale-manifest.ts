@@ -9,6 +9,7 @@ import { addedBy, describeDowngrade, refuseDowngrades } from '../protections/dow
 import type { CommandContext } from '../context.ts';
 import type { Review } from '../protections/review.ts';
 import { refuseLastGenerations } from './last-generation.ts';
+import { refuseDroppedCrl } from './lost-records.ts';
 import { removalsOf, type Asked } from './removals.ts';
 
 /** A manifest that an owner is about to sign. */
@@ -29,7 +30,8 @@ const STALE =
 /**
  * @param options the manifest's file, and the transition that the signer has chosen to replace
  * @returns the review, with a line for each owner or build that returns
- * @throws CliError CLI_TRANSITION_STALE, CLI_DOWNGRADE_REFUSED, CLI_PODS_TOO_OLD; ClientError
+ * @throws CliError CLI_TRANSITION_STALE, CLI_DOWNGRADE_REFUSED, CLI_PODS_TOO_OLD,
+ *   CLI_MESH_CA_INCOMPLETE; ClientError
  */
 export async function checkAgainstHistory(
   review: Review,
@@ -38,6 +40,7 @@ export async function checkAgainstHistory(
 ): Promise<Review> {
   if (deployment.kind === 'founded' || deployment.manifest.digest === manifest.digest)
     return review;
+  refuseDroppedCrl({ context, deployment }, manifest);
   await refuseLastGenerations({ context, client, deployment }, manifest);
   const active = deployment.manifest;
   const recorded = options.manifest === undefined ? undefined : await readBase(options.manifest);

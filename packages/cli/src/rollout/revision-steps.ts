@@ -18,6 +18,7 @@ import { adviceOnSettings, checkedPlan, type Plan, type Target } from '../applic
 import { change } from '../approvals/application-update.ts';
 import { describeDiff } from '../approvals/changes.ts';
 import { submit, type Updated } from '../approvals/submit.ts';
+import { refuseDroppedCrl } from '../checks/lost-records.ts';
 import { CliError } from '../errors.ts';
 import { titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import type { ManifestBase } from '../manifests/manifest-base.ts';
@@ -126,6 +127,7 @@ export class RevisionSteps implements ManifestSteps {
       // Nothing may fail after the apply that could be known now.
       const final = { part: revision.part, list: revisions.listWith(revision, revision, []) };
       const settled = withRevisions(plan.manifest, this.application, final);
+      refuseDroppedCrl(target, settled);
       return { ...plan, advice: [...plan.advice, ...adviceOnRetirement(plan.manifest, settled)] };
     });
     this.#last = requireApproved(session, updated);

@@ -36,6 +36,22 @@ export function losesNames(before: Names, after: Names, ordinal?: number): boole
   return ![...dnsNamesOf(before, ordinal), ...before.ipAddresses].every((one) => kept.has(one));
 }
 
+/** Workloads that stay, and of which any pod loses a name or its ordinal. */
+export function narrowedWorkloads(
+  before: Pick<ManifestContent, 'workloads'>,
+  after: Pick<ManifestContent, 'workloads'>,
+): readonly string[] {
+  const narrowed: string[] = [];
+  for (const now of after.workloads.values()) {
+    const then = before.workloads.get(now.name);
+    if (then === undefined || then.text === now.text) continue;
+    const { start, count } = then.ordinals;
+    const pods = [undefined, start, start + count - 1];
+    if (pods.some((ordinal) => losesNames(then, now, ordinal))) narrowed.push(now.name);
+  }
+  return narrowed;
+}
+
 /** Whether the owners, their thresholds or the Coordinators change. Key order is ignored. */
 export function changesAuthority(before: ManifestContent, after: ManifestContent): boolean {
   const [one, other] = [before, after].map(({ textBeside }) =>

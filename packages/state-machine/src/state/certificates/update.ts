@@ -1,6 +1,11 @@
 /** What a new manifest revokes, and whether it keeps the mesh CA. */
 import type { UnixMillis } from '@witan/core';
-import { changesAuthority, losesNames, type ValidatedManifest } from '@witan/manifest';
+import {
+  changesAuthority,
+  losesNames,
+  narrowedWorkloads,
+  type ValidatedManifest,
+} from '@witan/manifest';
 import type { MutableState } from '../commands/command-type.ts';
 import type { NewGeneration } from '../tables/ledger.ts';
 import type { StateView } from '../view.ts';
@@ -64,23 +69,19 @@ function revoke(state: MutableState, before: ValidatedManifest, next: NewGenerat
   const table = state.sections.table(CERTIFICATES);
   const { generation } = next.signed.transition;
   const { workloads } = next.manifest;
-  const narrowed = new Set<string>();
+  const narrowed = narrowedWorkloads(before, next.manifest);
   for (const now of workloads.values()) {
     const then = before.workloads.get(now.name);
     if (then?.text === now.text) continue;
     // A new workload may have the name of one that was removed.
     if (then === undefined || losesNames(then, now)) table.validFrom.set(now.name, generation);
-    if (then === undefined) continue;
-    const { start, count } = then.ordinals;
-    const pods = [undefined, start, start + count - 1];
-    if (pods.some((ordinal) => losesNames(then, now, ordinal))) narrowed.add(now.name);
   }
   for (const name of next.withdrawn) {
     if (workloads.has(name)) table.validFrom.set(name, generation);
     else table.validFrom.delete(name);
   }
   revokeLostNames(state, before, next);
-  if (next.withdrawn.length + narrowed.size > 0) table.distrustIncomplete();
+  if (next.withdrawn.length + narrowed.length > 0) table.distrustIncomplete();
 }
 
 function revokeLostNames(
