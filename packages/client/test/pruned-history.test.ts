@@ -22,7 +22,7 @@ beforeEach(async () => {
   cluster.manifestsKept = 2;
   for (let count = 0; count < 3; count += 1) append(alice);
   store = memoryFloorStore();
-  expect((await client().verify()).ok).toBe(true);
+  if (!(await client().verify()).ok) throw new Error('the cluster does not verify');
 });
 
 const client = () => harness.fixture.client({ store });

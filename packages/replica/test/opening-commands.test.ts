@@ -18,6 +18,7 @@ it('opens a command once, and each command for itself', () => {
     onApplied: () => undefined,
   } as unknown as ClusterStateOptions;
   const machine = {
+    versions: { inUse: 0 },
     *readAhead() {
       yield;
     },

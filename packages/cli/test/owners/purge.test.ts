@@ -24,7 +24,7 @@ function removal(versionInUse: number, versions: readonly number[]) {
   const purge = vi.spyOn(change, 'purgeChange').mockImplementation(() => {
     throw new Error('about to sign');
   });
-  const remove = vi.fn(() => Promise.resolve({ status: 'set' } as Updated));
+  const remove = vi.fn<() => Promise<Updated>>(() => Promise.resolve({ status: 'set' } as Updated));
   return { purge, remove, done: removeWithData(surroundings({}).context, 'shop', {}, remove) };
 }
 

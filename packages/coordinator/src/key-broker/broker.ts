@@ -114,8 +114,7 @@ async function currentScope(context: ServiceContext): Promise<Scope> {
     key: deriveKeyBrokerKey(seed, cluster.clusterId, [epoch, head, steps]),
     checkUnchanged: () => {
       const now = clusterOf(context).state.machine;
-      const isSame =
-        now.epoch === epoch && now.head === head && now.rotations.count === steps;
+      const isSame = now.epoch === epoch && now.head === head && now.rotations.count === steps;
       if (!isSame) throw sessionInvalid();
     },
   };
