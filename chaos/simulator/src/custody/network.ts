@@ -64,16 +64,20 @@ export class Network {
   /** Stands in for `createAttestedServer`. */
   createServer(
     options: AttestedServerOptions<unknown>,
-  ): Pick<AttestedServer<unknown>, 'listen' | 'reverifyConnections' | 'close'> {
+  ): Pick<AttestedServer<unknown>, 'listen' | 'reverifyConnections' | 'close'> & {
+    connections(): readonly unknown[];
+  } {
     const actor = me();
+    const connections = (): readonly Link[] =>
+      [...this.#links].filter(({ server }) => server.actor === actor);
     return {
       listen: ({ port }) => {
         this.#servers.set(actor, options);
         return Promise.resolve({ port });
       },
+      connections,
       reverifyConnections: async () => {
-        const own = [...this.#links].filter(({ server }) => server.actor === actor);
-        const passed = await Promise.all(own.map((link) => reverify(link, link.server)));
+        const passed = await Promise.all(connections().map((link) => reverify(link, link.server)));
         return passed.filter((passes) => !passes).length;
       },
       close: () => Promise.resolve(),

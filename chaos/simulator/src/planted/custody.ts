@@ -106,7 +106,7 @@ export const PLANTED_IN_CUSTODY: readonly PlantedInCustody[] = [
     attack: 'survivor-meets-retired',
     from: 1,
     file: CONFIRMATION,
-    changes: [["return keeper.kind === 'kept' &&", "return keeper.kind !== 'kept' ||"]],
+    changes: [["keeper.kind === 'kept' &&", "keeper.kind !== 'kept' ||"]],
   },
   {
     name: 'floors-not-compared',
