@@ -34,7 +34,7 @@ export async function sdkDeclarations(root: string): Promise<string> {
         generator: 'oxc',
         dtsOnly: true,
         tsconfig: false,
-        compilerOptions: { isolatedDeclarations: true },
+        compilerOptions: { isolatedDeclarations: true, stripInternal: true },
       }),
     ],
   });

@@ -35,6 +35,7 @@ export class SharedConnection {
    * Returns the open connection. Without one, clients take turns to dial.
    *
    * @throws as `dial`; TransportError if the time is up or the signal aborts before its turn
+   * @internal
    */
   async get(
     dial: (leftMs: number) => Promise<Current>,
@@ -59,7 +60,7 @@ export class SharedConnection {
     return await dialed;
   }
 
-  /** Closes the connection of a failed call, if another replica might do better. */
+  /** Closes the connection of a failed call, if another replica might do better. @internal */
   failed(used: Current, { code, fields }: ClientError, timeoutMs: number): void {
     if (used !== this.#current || 'retryAfterMs' in fields || code === 'CLIENT_ABORTED') return;
     if (fields['reason'] === 'CALL_DEADLINE_EXCEEDED' && timeoutMs < PATIENCE_MS) return;
