@@ -62,9 +62,10 @@ export class Network {
   }
 
   /** Stands in for `createAttestedServer`. */
-  createServer(
-    options: AttestedServerOptions<unknown>,
-  ): Pick<AttestedServer<unknown>, 'listen' | 'reverifyConnections' | 'close'> & {
+  createServer(options: AttestedServerOptions<unknown>): Pick<
+    AttestedServer<unknown>,
+    'listen' | 'reverifyConnections' | 'close'
+  > & {
     connections(): readonly unknown[];
   } {
     const actor = me();
