@@ -31,8 +31,8 @@ const UNIT = { testTimeout: 60_000 };
  */
 const NATIVE = { server: { deps: { external: [/\/(packages|chaos)\/[^/]+\/(src|testing)\//] } } };
 const CLUSTER = { testTimeout: 180_000, hookTimeout: 180_000 };
-/** Except for the smoke tests, real clusters run after the unit tests, three files at a time. */
-const CLUSTERS = { ...CLUSTER, ...NATIVE, maxWorkers: 3, sequence: { groupOrder: 1 } };
+/** Except for the smoke tests, real clusters run after the unit tests, two files at a time. */
+const CLUSTERS = { ...CLUSTER, ...NATIVE, maxWorkers: 2, sequence: { groupOrder: 1 } };
 
 function project(
   name: Project,

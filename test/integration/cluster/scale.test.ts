@@ -3,13 +3,7 @@
  * joins, members of removed ones leave one by one (I2), and nothing acknowledged is lost (I3).
  */
 import { expect, it } from 'vitest';
-import {
-  readReferenceValues,
-  resizeCluster,
-  startLoad,
-  statusesOf,
-  waitForStatuses,
-} from '@witan/devcluster';
+import { readReferenceValues, resizeCluster, startLoad, waitForStatuses } from '@witan/devcluster';
 import { countLost, listCoordinators, runWitan, useDeployment } from '../../support/deployment.ts';
 
 const test = useDeployment({ slotCount: 1 });
@@ -77,7 +71,10 @@ it('grows from one to five and shrinks to three, and loses nothing (I2, I3)', as
   await goesOn();
 
   // The leader and one more leave: it steps down before it is taken out.
-  const leader = (await statusesOf(dev)).find(({ role }) => role === 'leader')?.slot ?? '';
+  const led = await waitForStatuses(dev, 'a leader', (all) =>
+    all.some(({ role }) => role === 'leader'),
+  );
+  const leader = led.find(({ role }) => role === 'leader')?.slot ?? '';
   const other = five.find((slot) => slot !== leader && slot !== 'witan-0') ?? '';
   expect(await cluster('remove', leader)).toMatchObject({ code: 2 });
   expect(await cluster('remove', leader, 'witan-7')).toMatchObject({
