@@ -1,6 +1,7 @@
 /** A mesh CA with lost records loses its CRL at the next revocation, for every application. */
+import type { Deployment } from '@witan/client';
 import { narrowedWorkloads, withdrawnWorkloads, type ValidatedManifest } from '@witan/manifest';
-import type { Target } from '../applications/plan.ts';
+import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 
 /**
@@ -9,7 +10,7 @@ import { CliError } from '../errors.ts';
  * @throws CliError CLI_MESH_CA_INCOMPLETE
  */
 export function refuseDroppedCrl(
-  { context, deployment }: Pick<Target, 'context' | 'deployment'>,
+  { context, deployment }: { readonly context: CommandContext; readonly deployment: Deployment },
   next: ValidatedManifest,
 ): void {
   if (deployment.kind === 'founded' || deployment.meshCaLostRecords !== true) return;
