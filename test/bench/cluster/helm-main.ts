@@ -14,13 +14,13 @@ import { hasCommit } from '../../support/release.ts';
 import { figure, tellFigures, type Figure } from './measure.ts';
 
 /** This build's time divided by that of 0.3.0. */
-const RATIO_MAX = { own: 1.25, total: 1 };
+const RATIO_MAX = 1;
 
 const USAGE = `Usage: npm run bench -- helm [--runs N] [--json]
 
 Builds this checkout and version 0.3.0. Each upgrades a release with two workloads and a held Secret
 N times (default: 7), from an empty configuration directory. Exits with code 1 if this checkout
-exceeds its ratios. It needs Helm 4, kubectl, kube-apiserver, etcd and the git history.
+takes more CPU time. It needs Helm 4, kubectl, kube-apiserver, etcd and the git history.
 
 Example: npm run -s bench -- helm --runs 3
 `;
@@ -72,7 +72,7 @@ async function measure(sides: readonly Required<Side>[], runs: number): Promise<
     return [
       figure(`this build, ${what}`, 'ms', 'lower', current),
       figure(`0.3.0, ${what}`, 'ms', 'lower', old),
-      figure(`ratio, ${what}`, 'x', 'lower', ratios, RATIO_MAX[key]),
+      figure(`ratio, ${what}`, 'x', 'lower', ratios, RATIO_MAX),
     ];
   });
 }
