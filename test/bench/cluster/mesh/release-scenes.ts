@@ -112,9 +112,12 @@ async function upgrade(stage: Stage, pods: Pods): Promise<void> {
   const before = await spanOf(pids, QUIET_MS);
   const span = await spanDuring(pids, async () => {
     for (const versions of [[1, 2], [2]]) {
+      const fromMs = Date.now();
       await setVersions(stage, ...versions);
-      const setMs = Date.now();
-      while (Date.now() - Math.max(setMs, ...(await renewals())) < QUIET_MS) await sleepMs(250);
+      // A busy cluster takes longer to begin renewing, and pauses for longer.
+      const first = await pods.until(1, ({ kind, atMs }) => kind === 'renewed' && atMs >= fromMs);
+      const quietMs = Math.max(QUIET_MS, first.atMs - fromMs);
+      while (Date.now() - Math.max(...(await renewals())) < quietMs) await sleepMs(250);
     }
   });
   const after = await spanOf(pids, QUIET_MS);
