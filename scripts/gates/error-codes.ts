@@ -10,7 +10,7 @@ import { sourceTrees, walk, SyntaxKind, type Node } from './ast.ts';
 import { listPackages, readText } from './files.ts';
 import { type Finding, type GateReport } from './gate.ts';
 
-const invariantCount = 17;
+export const invariantCount = 17;
 const pagePath = 'docs/reference/errors.md';
 
 interface Loose {

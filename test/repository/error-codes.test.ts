@@ -1,12 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { checkErrors, errorsPage } from '../../scripts/gates/error-codes.ts';
+import { checkErrors, errorsPage, invariantCount } from '../../scripts/gates/error-codes.ts';
 import { rendered, tree } from './fixture.ts';
 
 const tables = `/** Errors. */
 const ERRORS = { A_ONE: 'one; retry', A_TWO: 'two' } as const;
 const OTHER_ERRORS = { A_THREE: 'three' } as const;
 `;
-const invariants = Array.from({ length: 16 }, (_, i) => `it('holds (I${i + 1})', () => {});`);
+const invariants = Array.from(
+  { length: invariantCount },
+  (_, i) => `it('holds (I${i + 1})', () => {});`,
+);
 const tests = `${invariants.join('\n')}\nexpect(codes).toEqual(['A_ONE', 'A_TWO', 'A_THREE']);\n`;
 
 function repository(changes: Readonly<Record<string, string>>): string {
