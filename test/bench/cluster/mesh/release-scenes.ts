@@ -40,6 +40,8 @@ export interface Stage {
   readonly deployment: Deployment;
   readonly program: ProgramSpec;
   readonly plan: ReleasePlan;
+  /** Whether an update renews the pods of other applications too. */
+  readonly renewsAll: boolean;
   readonly found: (name: Quantity, value: number) => void;
 }
 
@@ -114,10 +116,10 @@ async function upgrade(stage: Stage, pods: Pods): Promise<void> {
     for (const versions of [[1, 2], [2]]) {
       const fromMs = Date.now();
       await setVersions(stage, ...versions);
-      // A busy cluster takes longer to begin renewing, and pauses for longer.
-      const first = await pods.until(1, ({ kind, atMs }) => kind === 'renewed' && atMs >= fromMs);
-      const quietMs = Math.max(QUIET_MS, first.atMs - fromMs);
-      while (Date.now() - Math.max(...(await renewals())) < quietMs) await sleepMs(250);
+      // A busy cluster pauses between renewals, so silence alone does not mark the end.
+      const count = stage.renewsAll ? stage.plan.pods : 1;
+      await pods.until(count, ({ kind, atMs }) => kind === 'renewed' && atMs >= fromMs);
+      while (Date.now() - Math.max(...(await renewals())) < QUIET_MS) await sleepMs(250);
     }
   });
   const after = await spanOf(pids, QUIET_MS);

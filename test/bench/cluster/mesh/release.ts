@@ -99,7 +99,7 @@ export async function releaseFigures(plan: ReleasePlan): Promise<readonly Figure
           plan.progress(`${process.uptime().toFixed(0)} s, ${name}: ${quantity} ${value}\n`);
         };
         await withBuiltCluster(
-          (deployment) => scene({ deployment, program, plan, found }),
+          (deployment) => scene({ deployment, program, plan, found, renewsAll: name === '0.3.0' }),
           program,
           coordinator,
         ).catch((error: unknown) => {
