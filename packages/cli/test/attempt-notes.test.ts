@@ -18,11 +18,11 @@ describe('notes of attempts', () => {
       take({ kind: 'waiting', delayMs: 10 });
     }
     expect(notes.map((note) => note.slice(0, 15))).toEqual(['Waiting for a:1', 'Waiting for b:1']);
-    expect(notes.join('')).not.toContain('CLIENT_');
-    take(failed('a:1', 'FOUNDING', ''));
+    take(failed('a:1', 'NOT_FOUNDED', ''));
     take({ kind: 'waiting', delayMs: 10 });
     expect(notes).toHaveLength(3);
-    expect(notes[2]).toContain('reason=FOUNDING');
+    expect(notes[2]).toBe('Waiting for a:1: the replica belongs to no cluster yet\n');
+    expect(notes.join('')).not.toMatch(/[A-Z]{4}/);
   });
 
   it.each([

@@ -2,7 +2,8 @@
  * The errors of this package. The code identifies the failure, and the fields hold the expected and
  * found values. Text from the remote side is unverified and kept separate (`remoteCode`).
  */
-import { CodedError, type ErrorFields } from '@witan/core';
+import { CodedError, splitErrorText, type ErrorFields } from '@witan/core';
+import { refusalText } from './refusals/errors.ts';
 
 const ERRORS = {
   CLIENT_ENDPOINTS_INVALID: 'the endpoints are not a list of HOST:PORT addresses',
@@ -15,11 +16,13 @@ const ERRORS = {
     "the Coordinator rejected this machine's evidence; check that the active manifest lists this workload's measurement and host data",
   CLIENT_CONFLICT:
     'another update was applied first; review it with witan history, then set the manifest again',
-  CLIENT_REQUEST_REFUSED: 'the Coordinator rejected the request',
+  CLIENT_REQUEST_REFUSED:
+    'the Coordinator rejected the request; check the fields of the error, and upgrade this client if the cluster runs a newer version',
   CLIENT_CLUSTER_UNCONFIRMED:
     'the cluster has recovered without its owners, so its manifest may be outdated; run witan cluster confirm before you import or read a secret',
   CLIENT_NOT_PINNED: 'secrets are sent only to a verified cluster; run witan verify first',
-  CLIENT_NO_MANIFEST: 'the cluster has no manifest yet; set the first manifest with witan set',
+  CLIENT_NO_MANIFEST:
+    'the cluster has no manifest yet; set the first manifest with witan set if it is new, and otherwise restore a backup',
   CLIENT_NOT_SERVED:
     'the Coordinator cannot serve this client yet; check witan status, and if all replicas were lost, have the owners run witan recover',
   CLIENT_ANSWER_MALFORMED:
@@ -65,8 +68,15 @@ export type ClientErrorCode = keyof typeof ERRORS;
 /** An error of the client, with a code and details. */
 export class ClientError extends CodedError<ClientErrorCode> {
   constructor(code: ClientErrorCode, fields: ErrorFields = {}, cause?: unknown) {
-    super(code, ERRORS[code], { fields, cause });
+    super(code, ERRORS[code], textOf(code, fields), { fields, cause });
   }
+}
+
+/** Adds what the Coordinator's own code means. Its next step replaces the general one. */
+function textOf(code: ClientErrorCode, { remoteCode, reason }: ErrorFields): string {
+  const isRemote = code === 'CLIENT_REQUEST_REFUSED' || code === 'CLIENT_UNREACHABLE';
+  const remote = isRemote ? refusalText(remoteCode ?? reason) : undefined;
+  return remote === undefined ? ERRORS[code] : `${splitErrorText(ERRORS[code])[0]}: ${remote}`;
 }
 
 /** Codes for a response that must not be trusted, as opposed to an operational failure. */

@@ -33,6 +33,7 @@ export type {
 } from './responses/deployment.ts';
 export { isSimulated } from './responses/deployment.ts';
 export { ClientError, isTrustFailure, type ClientErrorCode } from './errors.ts';
+export { refusalText, type WireCode } from './refusals/errors.ts';
 export { isAddress } from './connection/failures.ts';
 export type { FetchedHistory } from './connection/history.ts';
 export type { RecordedIdentity } from './owner/identities.ts';

@@ -7,3 +7,4 @@ export { Loss } from './loss.ts';
 export type { Faults, TestReplica } from './replica.ts';
 export { Fixture, WORKLOAD, makeOwner, type Owner } from './fixture.ts';
 export { TrustCache } from '../src/workload/known-trust.ts';
+export { GetStatusResponse_Phase } from '@witan/protocol';

@@ -45,13 +45,15 @@ const ERRORS = {
     "the share cannot be decrypted with this key; use its owner's key, or another copy if the share was altered",
   KEYS_SHARE_OWNER_KEY_UNSUPPORTED:
     'this key type cannot receive a share; use RSA of at least 3072 bits, P-256 or P-384',
-  KEYS_SHARE_WRONG_CLUSTER: 'the recovery share belongs to another cluster',
+  KEYS_SHARE_WRONG_CLUSTER:
+    'the recovery share belongs to another cluster; check the endpoint, or download your share with witan share get',
   KEYS_SHARE_WRONG_RESHARING:
     'the recovery share was replaced by a later set of shares, or belongs to a set that this disk does not know; use the newest share',
   KEYS_SHARE_MIXED:
-    "the recovery share's threshold, share count or owner does not match the set being collected",
+    "the recovery share's threshold, share count or owner does not match the set being collected; download the current one with witan share get",
   KEYS_SHARE_DUPLICATE: "this owner's recovery share was already submitted",
-  KEYS_SHARE_DAMAGED: 'the recovery share differs from the one issued to its owner',
+  KEYS_SHARE_DAMAGED:
+    'the recovery share differs from the one issued to its owner; download it again with witan share get',
   KEYS_SHARE_HEADER_UNKNOWN:
     'the replica has no recovery header to check the share against; start the replicas that have disks, or submit the share to one of them',
   KEYS_SHARES_TOO_FEW: 'not enough shares yet',
@@ -62,6 +64,9 @@ const ERRORS = {
   KEYS_VOLUME_ESCROW_UNUSABLE:
     "the volume key cannot be recovered from the label's escrow; use another copy of the disk",
 } as const;
+
+/** For clients, which receive only the code from a Coordinator. */
+export const KEYS_TEXTS: Readonly<Record<string, string>> = ERRORS;
 
 /** Codes of `KeysError`. */
 export type KeysErrorCode = keyof typeof ERRORS;

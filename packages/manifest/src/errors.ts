@@ -101,6 +101,9 @@ const ERRORS = {
     'seed link is not signed by the previous history key; do not trust the replica that sent it',
 } as const;
 
+/** For clients, which receive only the code from a Coordinator. */
+export const MANIFEST_TEXTS: Readonly<Record<string, string>> = ERRORS;
+
 /** Error codes. */
 export type ManifestErrorCode = keyof typeof ERRORS;
 

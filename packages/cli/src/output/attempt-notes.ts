@@ -2,8 +2,8 @@
  * Progress messages for client retries. A failure is reported once per endpoint, and only if the
  * client has to wait, or a replica fails verification. The command reports the final failure.
  */
-import { isTrustFailure, type ClientError, type ClientEvent } from '@witan/client';
-import { describeError } from '@witan/core';
+import { isTrustFailure, refusalText, type ClientError, type ClientEvent } from '@witan/client';
+import { CodedError, describeError, printable, splitErrorText } from '@witan/core';
 
 /** @returns the event handler for one client */
 export function attemptNotes(note: (text: string) => void): (event: ClientEvent) => void {
@@ -16,12 +16,21 @@ export function attemptNotes(note: (text: string) => void): (event: ClientEvent)
       untold.delete(endpoint);
       if (told.get(endpoint) === sameness(error)) continue;
       told.set(endpoint, sameness(error));
-      const text = describeError(error);
-      if (isRefused) note(`Skipping ${endpoint}: ${text}\n`);
-      else note(`Waiting for ${endpoint}: ${text.replace(`${error.code}: `, '')}\n`);
+      if (isRefused) note(`Skipping ${endpoint}: ${describeError(error)}\n`);
+      else note(`Waiting for ${endpoint}: ${reasonOf(error)}\n`);
     }
     if (event.kind === 'attempt-failed') untold.set(event.endpoint, event.error);
   };
+}
+
+/** Why an attempt failed, without error codes, because the command may still succeed. */
+export function reasonOf({ code, message, fields, cause }: ClientError): string {
+  const { reason, slots, explanation } = fields;
+  const local =
+    code === 'CLIENT_UNREACHABLE' && cause instanceof CodedError ? cause.message : message;
+  const [text] = splitErrorText(refusalText(reason) ?? local);
+  const detail = explanation ?? (slots && `waiting for ${String(slots)}`);
+  return printable(detail ? `${text} (${String(detail)})` : text);
 }
 
 /** Deduplication key of a failure: its code and reasons. */

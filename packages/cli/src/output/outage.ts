@@ -1,5 +1,6 @@
 /** Progress messages shown while a cluster does not respond. */
 import { createClient, pause, type ClientOptions, type EndpointStatus } from '@witan/client';
+import { reasonOf } from './attempt-notes.ts';
 
 /** Timeout of the status request to each replica, in milliseconds. */
 const POLL_INTERVAL_MS = 5_000;
@@ -40,6 +41,5 @@ function describe(answer: EndpointStatus): string {
     const { slot, endpoint, phase, explanation } = answer.status;
     return `  ${slot} at ${endpoint} runs (${phase}): ${explanation}\n`;
   }
-  const { code, fields } = answer.error;
-  return `  ${answer.endpoint} is unreachable: ${String(fields['reason'] ?? code)}\n`;
+  return `  ${answer.endpoint} is unreachable: ${reasonOf(answer.error)}\n`;
 }

@@ -14,35 +14,14 @@ import type { Attempt } from '../connection/connector.ts';
 import { checkListed, type AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { readManifest } from '../responses/deployment.ts';
 import { ClientError } from '../errors.ts';
+import { VOLUME_ERRORS } from '../refusals/errors.ts';
 import { gpuField } from './gpus.ts';
 import { clusterIdFromWire, markFromWire } from '../wire.ts';
 
 const DATA_KEY_BYTES = 96;
 
-/** The cause of each refusal, and the next step. */
-const REFUSALS = {
-  VOLUME_NOT_LISTED: 'the manifest does not list the volume; run witan generate and witan set',
-  VOLUME_DISK_BLANK:
-    'the volume is in use, but this disk is blank; attach its disk, or run witan volume reset',
-  VOLUME_DISK_FOREIGN: 'the disk belongs to another volume; attach the expected disk',
-  VOLUME_DISK_STALE:
-    'the disk is an outdated copy of the volume; attach the latest one, or run witan volume accept',
-  VOLUME_RECORD_BEHIND: "the cluster has no record of the disk's label; run witan volume accept",
-  VOLUME_STATE_UNKNOWN:
-    'a recovery lost state, so the volume may exist; attach its disk, or run witan volume reset',
-  VOLUME_LABEL_INVALID: "the disk's label is damaged or forged; attach an intact copy",
-  VOLUME_ESCROW_UNAVAILABLE:
-    "the disk's key is under a seed that the cluster does not have; run witan volume restore",
-  VOLUME_ERASED: 'the volume was erased; run witan volume reset, and attach a blank disk',
-  VOLUMES_FULL: 'the cluster has reached its limit of volumes; delete unused ones with witan purge',
-  VOLUME_CREATION_SUPERSEDED: 'another pod is creating the volume; run one pod for each ordinal',
-  VOLUME_COUNTER_UNKNOWN: 'the label is not pending for this pod; request the next label',
-  VOLUME_NOT_HOLDER:
-    'another pod has opened the volume, or owners have changed it; delete this pod',
-} as const;
-
 /** The reason why a Coordinator refused a pod's request for a volume. */
-export type VolumeRefusal = keyof typeof REFUSALS;
+export type VolumeRefusal = keyof typeof VOLUME_ERRORS;
 
 /** A volume and the pod that uses it. */
 export interface VolumeRef {
@@ -122,12 +101,12 @@ type Step = NonNullable<MessageInitShape<typeof UpdateVolumeRequestSchema>['step
 export function volumeRefusalOf(error: unknown): VolumeRefusal | undefined {
   if (!(error instanceof ClientError) || error.code !== 'CLIENT_REQUEST_REFUSED') return undefined;
   const code = String(error.fields['remoteCode']);
-  return Object.hasOwn(REFUSALS, code) ? (code as VolumeRefusal) : undefined;
+  return Object.hasOwn(VOLUME_ERRORS, code) ? (code as VolumeRefusal) : undefined;
 }
 
 /** Returns the cause of a refusal and the next step, as one sentence. */
 export function volumeRefusalText(refusal: VolumeRefusal): string {
-  return REFUSALS[refusal];
+  return VOLUME_ERRORS[refusal];
 }
 
 /** Implements the calls on top of a client's connection. */

@@ -3,8 +3,8 @@
  * for as long as the pod runs. Mounted volumes need neither this process nor the Coordinators (I8).
  */
 import { join } from 'node:path';
-import { ClientError, pause, volumeRefusalOf, volumeRefusalText } from '@witan/client';
-import { CodedError, describeError, explainError, backoffMs } from '@witan/core';
+import { ClientError, pause, volumeRefusalOf } from '@witan/client';
+import { CodedError, explainError, backoffMs } from '@witan/core';
 import { nodeRandom } from '@witan/keys';
 import { InitializerError } from '../errors.ts';
 import type { Claim, PodVolumes, VolumeDirectories } from '../shared/volumes/claims.ts';
@@ -90,7 +90,7 @@ async function mountWithRetries(sidecar: Sidecar): Promise<SidecarOutcome | unde
       return undefined;
     } catch (error) {
       if (!(error instanceof ClientError) && !isUnusableDisk(error)) throw error;
-      log(explain(error));
+      log(explainError(error));
       if (isUnusableDisk(error) || isFinalRefusal(error)) return 'refused';
     }
     const delayMs = backoffMs(attempt, BACKOFF, nodeRandom);
@@ -132,10 +132,12 @@ async function advanceAll(sidecar: Sidecar, isLast: boolean): Promise<string | u
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
         if (volumeRefusalOf(error) === 'VOLUME_NOT_HOLDER') {
-          displaced = explain(error);
+          displaced = explainError(error);
           return;
         }
-        log(`${claim.name}: still mounted, but the counter did not advance: ${explain(error)}`);
+        log(
+          `${claim.name}: still mounted, but the counter did not advance: ${explainError(error)}`,
+        );
       }
     }
   };
@@ -159,13 +161,6 @@ async function attachedVolumes({
 
 function refOf({ workload, holder }: Sidecar, claim: Claim): VolumePorts['ref'] {
   return { workload, volume: claim.name, ...holder };
-}
-
-/** A Coordinator sends only the code and the fields of a refusal. */
-function explain(error: unknown): string {
-  const refusal = volumeRefusalOf(error);
-  if (refusal === undefined) return explainError(error);
-  return `${describeError(error)}: ${volumeRefusalText(refusal)}`;
 }
 
 function isUnusableDisk(error: unknown): boolean {
