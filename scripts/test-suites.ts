@@ -32,6 +32,7 @@ export const SLOW: readonly string[] = [
   'packages/attestation/test/{azure-,snp/,tdx/}robustness.test.ts',
   'packages/cli/test/**/{completion-shells,deploy,evidence-vtpm,generate-binding}.test.ts',
   'packages/cli/test/**/{kubernetes,pages,process-ends,recover,signers,softhsm}.test.ts',
+  'packages/cli/test/cluster/doctor-faults.test.ts',
   'packages/cli/test/generate/generate.test.ts',
   'packages/cli/test/deploy/helm-values.test.ts',
   'packages/cli/test/gpu/values.test.ts',

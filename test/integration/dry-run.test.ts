@@ -122,8 +122,12 @@ it('doctor names a refused pod’s generation, an empty secret, and a proposal',
   const pod = { name: 'old', initdata, endpoints: cluster.endpoints, args: ['--once'] };
   await runInitializer(cluster, { ...pod, output: join(test.directory, 'old') });
   const { code, json } = await witan('doctor');
-  const findings = json['findings'] as readonly { state: string; found: string; next: string }[];
-  const warnings = findings.filter(({ state }) => state !== 'ok');
+  const findings = json['findings'] as readonly Record<
+    'check' | 'state' | 'found' | 'next',
+    string
+  >[];
+  // The replicas' volumes are this machine's disk.
+  const warnings = findings.filter(({ check, state }) => state !== 'ok' && check !== 'volume');
   expect(warnings.map(({ found, next }) => `${found}; ${next}`)).toEqual([
     expect.stringContaining('orders of generation 1, retired in generation 3'),
     expect.stringMatching(/new pods of orders cannot start .*; witan secret set api-key/),

@@ -11,6 +11,8 @@ export interface PageProblem {
   readonly lines: readonly string[];
   /** Empty if the lines say it. */
   readonly fix: string;
+  /** Whether data is lost, or will be. */
+  readonly losesData: boolean;
 }
 
 /** An application, or the cluster. */
@@ -46,6 +48,11 @@ export function overviewNodes({ counts, groups }: PageOverview): readonly PageNo
     return ['div', `tile ${severity}`, ['b', '', String(count ?? 'not checked')], label];
   });
   const top: PageNode[] = tiles.length === 0 ? [] : [['div', 'tiles', ...tiles]];
+  const losses = groups.flatMap(({ name, problems }) => {
+    const loss = problems.find(({ losesData }) => losesData);
+    return loss === undefined ? [] : [`${name} (${loss.title.toLowerCase()})`];
+  });
+  if (losses.length > 0) top.unshift(['p', 'banner loss', `DATA LOSS: ${losses.join(', ')}`]);
   return [...top, ...groups.map(groupNode)];
 }
 
@@ -55,11 +62,16 @@ function groupNode({ name, note, severity, problems, otherwise }: PageGroup): Pa
   return ['section', `card ${severity}`, header, ...problems.map(problemNode)];
 }
 
-function problemNode({ severity, title, lines, fix }: PageProblem): PageNode {
+function problemNode({ severity, title, lines, fix, losesData }: PageProblem): PageNode {
   const texts = lines.map((line): PageNode => ['p', '', ...withCode(line)]);
   const remedy: PageNode[] = fix === '' ? [] : [['p', 'fix', ['b', '', 'Fix '], ...withCode(fix)]];
   const body: PageNode = ['div', '', ['h3', '', title], ...texts, ...remedy];
-  return ['div', 'problem', ['span', `badge ${severity}`, severity], body];
+  return [
+    'div',
+    losesData ? 'problem loss' : 'problem',
+    ['span', `badge ${severity}`, severity],
+    body,
+  ];
 }
 
 /** A command, up to punctuation or the word that continues the sentence. */

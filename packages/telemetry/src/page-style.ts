@@ -33,6 +33,9 @@ p { margin: .15rem 0; } .soft { color: var(--soft); } .source { margin-top: 2rem
 .card h2 { margin: 0; } header .badge { margin-left: auto; white-space: normal; }
 .problem { display: grid; grid-template-columns: 5.5rem minmax(0, 1fr); gap: .25rem 1rem;
   align-items: baseline; padding: .65rem 1rem; border-top: 1px solid var(--line); }
+.banner.loss { color: var(--panel); background: var(--bad); print-color-adjust: exact; }
+.problem.loss { background: color-mix(in srgb, var(--bad) 11%, var(--panel)); }
+.problem.loss h3 { color: var(--bad); }
 .fix { color: var(--soft); } .fix b { color: var(--ink); margin-right: .2em; }
 code { display: inline-block; max-width: 100%; padding: .1em .3em; border-radius: .25rem;
   font: .875em ui-monospace, monospace;

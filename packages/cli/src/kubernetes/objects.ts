@@ -11,6 +11,7 @@ export interface Termination {
   readonly reason?: string;
   readonly exitCode: number;
   readonly message?: string;
+  readonly startedAt?: string;
 }
 
 /** The state of one container. */
@@ -19,7 +20,7 @@ export interface ContainerStatus {
   readonly ready?: boolean;
   readonly state?: {
     readonly waiting?: { readonly reason?: string; readonly message?: string };
-    readonly running?: object;
+    readonly running?: { readonly startedAt?: string };
     readonly terminated?: Termination;
   };
   readonly lastState?: { readonly terminated?: Termination };
@@ -49,9 +50,13 @@ interface Status {
   /** Number of a Job's pods that are ready. */
   readonly ready?: number;
   readonly phase?: string;
+  /** Why the kubelet has ended a pod, as in an eviction. */
+  readonly message?: string;
   readonly conditions?: readonly {
     readonly type: string;
     readonly status: string;
+    readonly reason?: string;
+    readonly lastTransitionTime?: string;
     readonly message?: string;
   }[];
   readonly initContainerStatuses?: readonly ContainerStatus[];
@@ -75,6 +80,7 @@ export interface KubeObject extends PodLike {
   };
   readonly spec?: {
     readonly replicas?: number;
+    readonly restartPolicy?: string;
     readonly suspend?: boolean;
     readonly ttlSecondsAfterFinished?: number;
     readonly updateStrategy?: {

@@ -8,6 +8,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { verdictPage } from '../../src/commands/verify/verdict-page.ts';
 import { dashboardServer } from '../../src/commands/dashboard/serve.ts';
 import { stateOf } from '../../src/commands/dashboard/state.ts';
+import { byApplication, ofSimulation, overviewOf } from '../../src/commands/dashboard/overview.ts';
+import { readManifest } from '../../src/manifests/manifest-file.ts';
+import { accept, version } from '../support/pod-fixture.ts';
 import { DEAD, useClusterDesk } from '../support/cluster-desk.ts';
 
 const test = useClusterDesk();
@@ -63,6 +66,31 @@ describe('the dashboard', () => {
     });
     expect(state.problem).not.toBe('');
     expect(state.findings.length).toBeGreaterThan(0);
+  });
+
+  it('counts one row for each missing protection, and marks lost writes', async () => {
+    await accept(test, version('shop/db', 'v1'), version('blog/posts', 'v1'));
+    const manifest = await readManifest(test.desk.path('manifest.json'));
+    const lost = {
+      id: 'lost-writes',
+      level: 'missing',
+      text: 'lost',
+      subjects: ['db', 'posts'],
+      isNew: false,
+    } as const;
+    for (const [items, names] of [
+      [[lost], ['Cluster']],
+      [byApplication(manifest, [lost]), ['blog', 'shop']],
+    ] as const) {
+      const { counts, groups } = overviewOf(manifest, [], items);
+      const rows = groups.flatMap(({ name, problems }) =>
+        problems.map((one) => one.losesData && name),
+      );
+      expect(rows).toEqual(names);
+      expect(counts[1]?.count).toBe(names.length);
+    }
+    // Simulated workloads of real Coordinators keep their rows (I13).
+    expect(ofSimulation(manifest, [{ ...lost, id: 'simulated' }])).toEqual([]);
   });
 
   it('is one page whose policy allows nothing but itself', async () => {

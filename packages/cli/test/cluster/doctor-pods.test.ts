@@ -107,7 +107,7 @@ it('advises the last generation of a retired pod, whose rules are the newest', a
   ]);
 });
 
-it('warns of a pod that stays pending, and of half an admission policy', async () => {
+it('reports pending pods, and half an admission policy', async () => {
   await accept(test, one);
   const pending = (suffix: string, minutes: number): object => {
     const pod = one.pod(suffix, { status: { phase: 'Pending' } }) as KubeObject;
@@ -117,7 +117,11 @@ it('warns of a pod that stays pending, and of half an admission policy', async (
   const cluster = clusterWith(pending('a', 60), pending('b', 0));
   for (const half of cluster['validatingadmissionpolicies'] ?? []) {
     expect(await problems({ ...cluster, validatingadmissionpolicies: [half] })).toMatchObject([
-      { found: 'pod nats-5d9c7-a in shop: nats has not started within 5 minutes' },
+      {
+        state: 'failed',
+        found: saying('nats-5d9c7-a in shop: nats: not ready for over 5 minutes'),
+      },
+      { state: 'warning', found: saying('nats-5d9c7-b') },
       { found: saying('no admission policy') },
     ]);
   }
@@ -152,7 +156,7 @@ it('explains a listed pod that its guest policy or its initializer stops', async
     db.pod('a', { status: { initContainerStatuses: [crashing] } }),
   ];
   expect(await problems(clusterWith(...pods))).toMatchObject([
-    { found: expect.stringContaining('guest policy of nats refuses container app') as string },
+    { found: expect.stringContaining('nats: the guest policy refuses container app') as string },
     { next: 'kubectl logs --namespace shop db-5d9c7-a --container witan-initializer' },
   ]);
   const pod = db.pod('a', { status: { initContainerStatuses: [crashing] } }) as {
@@ -221,4 +225,22 @@ it('ignores the pods of another installation, and knows what the history lacks',
   expect(originOf(manifests, blog.hostData).reason).toContain('no generation since 70 lists');
   const waiting = { ...manifests, history: [], proposed: new Map([['ab', active]]) };
   expect(originOf(waiting, one.hostData).next).toContain('witan approve --proposal ab');
+});
+
+it('names a member of a StatefulSet that was scaled beyond the manifest', async () => {
+  await accept(test, db);
+  const active = parseStored(Buffer.from(await test.desk.read('manifest.json')));
+  const manifests = { generation: 1, history: [active], proposed: new Map() };
+  const objects = [db.pod('0'), db.pod('1', { status: { phase: 'Pending' } })] as KubeObject[];
+  const pods = activePods(objects).map(({ object, initdata }) => ({
+    object,
+    initdata: initdata && { ...initdata, settings: { ordinals: true } },
+  }));
+  const expected = { clusterId: '', endpoints: [], active, manifests, documents: new Map() };
+  expect(podFindings(pods, expected)).toMatchObject([
+    {
+      state: 'failed',
+      found: 'pod db-5d9c7-1 in shop: the manifest lists only the ordinals 0 to 0 of db',
+    },
+  ]);
 });

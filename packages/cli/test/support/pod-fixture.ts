@@ -17,6 +17,8 @@ export interface Version {
   plainPod(suffix: string): object;
 }
 
+const READY = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] };
+
 export function version(title: string, argument: string, coordinator: object = {}): Version {
   const [namespace = '', name = ''] = title.split('/');
   const containers = [{ name: 'app', image: IMAGE, args: [argument] }];
@@ -42,8 +44,9 @@ export function version(title: string, argument: string, coordinator: object = {
     name,
     namespace,
     hostData: workloads[0]?.hostData ?? '',
-    pod: (suffix, more) => podWith(suffix, template?.metadata, { spec: template?.spec, ...more }),
-    plainPod: (suffix) => podWith(suffix, {}, { spec: { containers } }),
+    pod: (suffix, more) =>
+      podWith(suffix, template?.metadata, { spec: template?.spec, status: READY, ...more }),
+    plainPod: (suffix) => podWith(suffix, {}, { spec: { containers }, status: READY }),
   };
 }
 
@@ -65,16 +68,19 @@ export async function accept(test: ClusterDesk, ...versions: readonly Version[])
 /**
  * Installs a `kubectl` that answers `get RESOURCE SCOPE`, and forbids what it has no answer for.
  *
+ * @param log of every container
  * @returns the environment with it
  */
 export async function kubectlWith(
   { desk }: ClusterDesk,
   answers: Readonly<Record<string, readonly object[]>>,
+  log = '',
 ): Promise<Record<string, string>> {
   await mkdir(desk.path('bin'), { recursive: true });
   const cases = Object.entries(answers).map(([pattern, items]) => {
     return `"get ${pattern}"*) echo '${JSON.stringify({ items }).replaceAll("'", '')}';;`;
   });
+  cases.push(`logs*) echo '${log.replaceAll("'", '')}';;`);
   const forbid = '*) echo "Error from server (Forbidden)" >&2; exit 1;;';
   const script = `#!/bin/bash\ncase "$*" in\n${[...cases, forbid].join('\n')}\nesac\n`;
   await chmod(await desk.write('bin/kubectl', script), 0o755);

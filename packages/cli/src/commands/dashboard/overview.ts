@@ -5,9 +5,13 @@ import type { PageGroup, PageOverview, PageProblem, PageSeverity } from '@witan/
 import { skippedIn, type Finding } from '../doctor/findings.ts';
 import { kindsOf, type Kind } from '../../protections/kinds.ts';
 import type { Protection } from '../../protections/list.ts';
+import { COORDINATORS } from '../../protections/subjects.ts';
 
 type Manifest = Pick<ValidatedManifest, 'workloads'> | undefined;
 type Placed = PageProblem & { readonly group: string };
+
+/** Facts for the heading of each application's card. */
+export type Notes = ReadonlyMap<string | undefined, readonly string[]>;
 
 /** No application's name has a capital. */
 const CLUSTER = 'Cluster';
@@ -25,6 +29,11 @@ const TITLES: Readonly<Record<string, string>> = {
   refused: 'Refused attestation',
   unprotected: 'Unprotected pod',
   pending: 'Pending pod',
+  unready: 'Unhealthy pod',
+  workloads: 'Missing pods',
+  state: 'Lost state',
+  reach: 'Unreachable replica',
+  'mesh-ca': 'Mesh CA',
   calls: 'Denied call',
   secrets: 'Secret without a value',
   approvals: 'Pending approval',
@@ -36,6 +45,7 @@ export function overviewOf(
   manifest: Manifest,
   findings: readonly Finding[],
   items: readonly Protection[],
+  notes: Notes = new Map(),
 ): PageOverview {
   const wrong = findings.filter(({ state }) => state !== 'ok');
   const problems = [...wrong.map(ofFinding), ...ofProtections(manifest, items)];
@@ -52,9 +62,11 @@ export function overviewOf(
       subjects.some((one) => members.has(workloadOf(one))),
     );
     const [severity, otherwise] = withoutProblems(lacking.length, skippedIn(findings));
+    const size = `${members.size} workload${members.size === 1 ? '' : 's'}`;
+    const facts = [...(notes.get(name === UNNAMED ? undefined : name) ?? []), size];
     return {
       name,
-      note: name === CLUSTER ? '' : `${members.size} workload${members.size === 1 ? '' : 's'}`,
+      note: name === CLUSTER ? '' : printable(facts.join(' · ')),
       severity: own[0]?.severity ?? severity,
       otherwise,
       problems: own.map(({ group: _group, lines, fix, ...rest }) => {
@@ -74,22 +86,59 @@ function withoutProblems(missing: number, skipped: readonly string[]): [PageSeve
 
 function countsOf(findings: readonly Finding[], missing: number): PageOverview['counts'] {
   const skipped = skippedIn(findings);
+  const others = new Set(findings.filter(({ state }) => state !== 'ok'));
   const countOf = (label: string, ...checks: readonly string[]): PageOverview['counts'][number] => {
-    const own = findings
-      .filter((one) => one.state !== 'ok' && !one.skipped && checks.includes(one.check))
-      .map(ofFinding);
+    const own = [...others].filter((one) => !one.skipped && checks.includes(one.check));
+    for (const one of own) others.delete(one);
     const isSkipped = ['applications', ...checks].some((check) => skipped.includes(check));
     if (own.length === 0 && isSkipped) return { label, count: undefined, severity: 'skipped' };
-    return { label, count: own.length, severity: own.toSorted(bySeverity)[0]?.severity ?? 'ok' };
+    return tileOf(label, own);
   };
   return [
-    countOf('Pod problems', 'pods', 'refused', 'unprotected', 'pending'),
+    countOf('Pod problems', 'pods', 'refused', 'unprotected', 'pending', 'unready', 'workloads'),
     { label: 'Missing protections', count: missing, severity: missing === 0 ? 'ok' : 'missing' },
     countOf('Pending approvals', 'approvals'),
     countOf('Secret problems', 'secrets'),
     // Without a mesh, and in a report, calls are not read.
     ...(findings.some(({ check }) => check === 'calls') ? [countOf('Denied calls', 'calls')] : []),
+    tileOf('Other problems', [...others]),
   ];
+}
+
+function tileOf(label: string, findings: readonly Finding[]): PageOverview['counts'][number] {
+  const [worst] = findings.map(ofFinding).toSorted(bySeverity);
+  return { label, count: findings.length, severity: worst?.severity ?? 'ok' };
+}
+
+/** What follows from simulation, if everything is simulated. The banner stands for it. */
+export function ofSimulation(
+  manifest: Manifest,
+  items: readonly Protection[],
+): readonly Protection[] {
+  const subjects = new Set(items.flatMap((item) => (item.id === 'simulated' ? item.subjects : [])));
+  const all = [COORDINATORS, ...(manifest?.workloads.keys() ?? [])];
+  if (!all.every((name) => subjects.has(name))) return [];
+  return items.filter(
+    ({ id, level, text }) =>
+      level === 'missing' && (id === 'simulated' || /no (?:current )?guest policy/.test(text)),
+  );
+}
+
+/** Splits each missing protection by application, unless it also applies to the Coordinators. */
+export function byApplication(
+  manifest: Manifest,
+  items: readonly Protection[],
+): readonly Protection[] {
+  return items.flatMap((item) => {
+    const groups = Map.groupBy(item.subjects, (subject) => groupOf(manifest, subject));
+    if (item.level !== 'missing' || groups.has(CLUSTER)) return [item];
+    return [...groups.values()].map((subjects) => ({ ...item, subjects }));
+  });
+}
+
+function groupOf(manifest: Manifest, subject: string): string {
+  const workload = manifest?.workloads.get(workloadOf(subject));
+  return workload === undefined ? CLUSTER : (workload.application ?? UNNAMED);
 }
 
 function workloadOf(subject: string): string {
@@ -106,20 +155,23 @@ function ofFinding(finding: Finding): Placed {
   const title = skipped ? `Not checked: ${check}` : known;
   const lines = [found];
   const severity = check === 'refused' ? check : state;
-  return { group: application, severity, title: title ?? capital(check), lines, fix: next };
+  return {
+    group: application,
+    severity,
+    title: title ?? capital(check),
+    lines,
+    fix: next,
+    losesData: check === 'state',
+  };
 }
 
-/** An item that also applies to the Coordinators is shown once, for the cluster. */
+/** A missing protection gets exactly one row: the cluster's, unless it is of one application. */
 function ofProtections(manifest: Manifest, items: readonly Protection[]): readonly Placed[] {
-  const groupOf = (subject: string): string => {
-    const workload = manifest?.workloads.get(workloadOf(subject));
-    return workload === undefined ? CLUSTER : (workload.application ?? UNNAMED);
-  };
   const parts = items.flatMap((item) => {
-    const groups = Map.groupBy(item.subjects, groupOf);
-    if (!groups.has(CLUSTER))
+    const groups = Map.groupBy(item.subjects, (subject) => groupOf(manifest, subject));
+    if (!groups.has(CLUSTER) && (item.level !== 'missing' || groups.size === 1))
       return [...groups].map(([group, subjects]) => ({ ...item, subjects, group }));
-    const others = item.subjects.filter((subject) => groupOf(subject) !== CLUSTER);
+    const others = item.subjects.filter((subject) => groupOf(manifest, subject) !== CLUSTER);
     const isAll =
       others.length > 1 &&
       others.every((one) => manifest?.workloads.has(one)) &&
@@ -135,12 +187,15 @@ function ofProtections(manifest: Manifest, items: readonly Protection[]): readon
 /** The table of protections has the details of what is exposed. */
 function ofKind(group: string, { severity, label, remedy, items }: Kind): readonly Placed[] {
   if (severity !== 'missing' && severity !== 'exposed') return [];
-  const lines =
-    severity === 'missing'
-      ? items.map(({ subjects, text }) => `${subjects.join(', ')}: ${text}`)
-      : [[...new Set(items.flatMap(({ subjects }) => subjects))].join(', ')];
-  const isSaid = lines.every((line) => line.includes(remedy));
-  return [{ group, severity, title: capital(label), lines, fix: isSaid ? '' : remedy }];
+  const rowOf = (lines: readonly string[], losesData = false): Placed => {
+    const fix = lines.every((line) => line.includes(remedy)) ? '' : remedy;
+    return { group, severity, title: capital(label), lines, fix, losesData };
+  };
+  const lineOf = ({ subjects, text }: Protection): string => `${subjects.join(', ')}: ${text}`;
+  if (severity === 'missing')
+    return items.map((item) => rowOf([lineOf(item)], item.id === 'lost-writes'));
+  if (items[0]?.id === 'mesh-exception') return [rowOf(items.map(lineOf))];
+  return [rowOf([[...new Set(items.flatMap(({ subjects }) => subjects))].join(', ')])];
 }
 
 /** Rows for the table of all protections, the most harmful first. A kind has one fix. */

@@ -37,8 +37,10 @@ export async function dashboard(context: CommandContext, options: DashboardOptio
   // A passphrase or a wrong option is dealt with now, and not when the page is first opened.
   await openKey?.();
   await surroundings();
-  const { client } = await trusted(context, options);
-  const server = dashboardServer(async () => stateOf(client, await surroundings()));
+  const { client, pinned, expected } = await trusted(context, options);
+  const server = dashboardServer(async () =>
+    stateOf(client, { ...(await surroundings()), pinned, expected }),
+  );
   try {
     await listen(server, port);
     const url = `http://${LOOPBACK}:${portOf(server)}/`;

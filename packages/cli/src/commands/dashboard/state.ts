@@ -1,18 +1,20 @@
 /** The dashboard's data, verified as in any other command. */
 import { ClientError, recoveriesOf, type Client, type EndpointStatus } from '@witan/client';
-import type { ReplicaStatus, SecretList, SettledDeployment } from '@witan/client';
+import type { SecretList, SettledDeployment } from '@witan/client';
 import { describeError } from '@witan/core';
 import type { Mesh, ValidatedManifest } from '@witan/manifest';
 import { drawCallGraph, overviewNodes, type PageRow, type PageState } from '@witan/telemetry';
 import { describeChange } from '../approve/approvals.ts';
-import { diagnoseApplications, type Surroundings } from '../doctor/applications.ts';
-import { findingsOf, type Finding } from '../doctor/findings.ts';
+import { NO_SURROUNDINGS, type Surroundings } from '../doctor/applications.ts';
+import { diagnose, type Diagnosis } from '../doctor/diagnosis.ts';
+import { skippedIn } from '../doctor/findings.ts';
+import { readyPodsOf } from '../doctor/workloads.ts';
 import { namesIn } from '../../output/owner-names.ts';
 import { inCluster } from '../../protections/cluster-items.ts';
 import { callsOf, exceptionsOf, graphOf } from '../../protections/mesh.ts';
-import { reviewOf, type Protection } from '../../protections/review.ts';
+import { reviewOf } from '../../protections/review.ts';
 import { usersOf } from '../../secrets/users.ts';
-import { overviewOf, protectionRows } from './overview.ts';
+import { byApplication, ofSimulation, overviewOf, protectionRows, type Notes } from './overview.ts';
 import { refusalRows, workloadRows } from './pods.ts';
 
 const HISTORY_SHOWN = 20;
@@ -21,20 +23,9 @@ const HISTORY_SHOWN = 20;
 type Confirmed = Required<
   Pick<PageState, 'facts' | 'waiting' | 'history' | 'recoveries' | 'rotations' | 'problem'>
 > &
-  Pick<PageState, 'graph' | 'mesh' | 'workloads' | 'secrets'> & {
-    readonly applications?: Applications;
-  };
-
-/** What the overview shows of a confirmed manifest. */
-interface Applications {
-  readonly manifest: ValidatedManifest;
-  readonly findings: readonly Finding[];
-  readonly items: readonly Protection[];
-}
+  Pick<PageState, 'graph' | 'mesh' | 'workloads' | 'secrets'>;
 
 const NOTHING = { facts: {}, waiting: [], history: [], recoveries: [], rotations: [] };
-
-const NO_SURROUNDINGS: Surroundings = { documents: new Map(), endpoints: [] };
 
 /** Does not reject if the cluster is unreachable; the dashboard shows that instead. */
 export async function stateOf(
@@ -43,21 +34,32 @@ export async function stateOf(
 ): Promise<PageState> {
   const answers = await client.getStatus();
   const statuses = answers.flatMap((one) => (one.kind === 'ok' ? [one.status] : []));
-  const { applications, ...confirmed } = await confirmedPart(client, statuses, surroundings).catch(
-    (error: unknown): Confirmed => {
-      if (!(error instanceof ClientError)) throw error;
-      return { ...NOTHING, problem: describeError(error) };
-    },
-  );
+  const diagnosis = await diagnose(client, answers, surroundings);
+  const { deployment, manifest, findings, documents } = diagnosis;
+  const confirmed = await confirmedPart(client, deployment).catch((error: unknown): Confirmed => {
+    if (!(error instanceof ClientError)) throw error;
+    return { ...NOTHING, problem: describeError(error) };
+  });
   const serving = answers.filter((one) => one.kind === 'ok' && one.status.phase === 'serving');
   // An address may be load-balanced, and two addresses may reach the same replica.
   const [first] = statuses;
   const total = Math.max(...statuses.map(({ slots }) => slots.length), 0) || answers.length;
   const seen = new Set(serving.map((one) => one.kind === 'ok' && one.status.incarnation)).size;
   const isServing = serving.length === answers.length && seen >= total && confirmed.problem === '';
-  const findings = [...findingsOf(answers, Date.now()), ...(applications?.findings ?? [])];
-  const { manifest, items = [] } = applications ?? {};
-  const overview = overviewOf(manifest, findings, items);
+  const all = deployment
+    ? inCluster(
+        reviewOf(deployment.manifest, documents),
+        deployment,
+        deployment.manifest,
+        documents,
+      ).items
+    : [];
+  const simulated = ofSimulation(manifest, all);
+  const items = byApplication(
+    manifest,
+    all.filter((item) => !simulated.includes(item)),
+  );
+  const overview = overviewOf(manifest, findings, items, notesOf(diagnosis));
   const wrong = findings.filter(({ state }) => state !== 'ok');
   const missing = items.filter(({ level }) => level === 'missing');
   const summary = [
@@ -68,14 +70,19 @@ export async function stateOf(
   return {
     time: new Date().toISOString(),
     clusterId: first?.clusterId ?? '',
-    simulated: first?.simulated ?? false,
+    simulated: simulated.length > 0 || (first?.simulated ?? false),
     verdict: summary.join(', ') || 'All replicas are serving',
     isHealthy: summary.length === 0,
     findings: wrong.map(({ found, next }) => `${found}: ${next}`),
     // Without a confirmed manifest, a count of zero would be a guess.
-    overview: overviewNodes(manifest === undefined ? { ...overview, counts: [] } : overview),
-    ...(manifest && { protections: protectionRows(items) }),
-    replicas: answers.map(replicaRow),
+    overview: overviewNodes(deployment === undefined ? { ...overview, counts: [] } : overview),
+    ...(deployment && {
+      protections: [
+        ...protectionRows(items),
+        ...protectionRows(simulated).map((row) => ({ ...row, severity: 'simulated' })),
+      ],
+    }),
+    replicas: answers.map((answer) => replicaRow(answer, surroundings)),
     refusals: refusalRows(statuses),
     ...confirmed,
   };
@@ -85,7 +92,7 @@ function counted(count: number, noun: string): readonly string[] {
   return count === 0 ? [] : [`${count} ${noun}${count === 1 ? '' : 's'}`];
 }
 
-function replicaRow(answer: EndpointStatus): PageRow {
+function replicaRow(answer: EndpointStatus, { pinned }: Surroundings): PageRow {
   if (answer.kind === 'failed') {
     const { endpoint, error } = answer;
     return { replica: '?', address: endpoint, state: String(error.fields['reason'] ?? error.code) };
@@ -99,20 +106,18 @@ function replicaRow(answer: EndpointStatus): PageRow {
     term: String(term),
     applied: String(appliedIndex),
     version,
-    note: explanation === 'Serving.' ? '' : explanation,
+    // A replica that has lost its state asks for a first manifest, which would prevent a restore.
+    note: explanation === 'Serving.' || (pinned && phase === 'founded') ? '' : explanation,
   };
 }
 
 /** Fetches the quorum-confirmed state. @throws ClientError */
 async function confirmedPart(
   client: Client,
-  statuses: readonly ReplicaStatus[],
-  surroundings: Surroundings,
+  deployment: SettledDeployment | undefined,
 ): Promise<Confirmed> {
-  const deployment = await client.getDeployment();
-  if (deployment.kind === 'founded') {
-    return { ...NOTHING, facts: { manifest: 'none yet: witan set' }, problem: '' };
-  }
+  if (deployment === undefined)
+    return { ...NOTHING, problem: 'No active manifest could be confirmed.' };
   const { manifest, mark } = deployment;
   const [{ history, recovered }, pending, rotations, revocations, issued, secrets] =
     await Promise.all([
@@ -160,23 +165,28 @@ async function confirmedPart(
     })),
     ...(issued && { workloads: workloadRows(manifest.workloads, issued) }),
     ...(secrets && { secrets: secretRows(secrets, manifest) }),
-    applications: await applicationsOf(client, deployment, statuses, surroundings),
     ...(manifest.mesh && meshPart(manifest.mesh)),
     problem: '',
   };
 }
 
-async function applicationsOf(
-  client: Client,
-  deployment: SettledDeployment,
-  statuses: readonly ReplicaStatus[],
-  surroundings: Surroundings,
-): Promise<Applications> {
-  const { manifest } = deployment;
-  const found = await diagnoseApplications(client, deployment, statuses, surroundings);
-  const { documents, findings } = found;
-  const { items } = inCluster(reviewOf(manifest, documents), deployment, manifest, documents);
-  return { manifest, findings, items };
+/** Each application's namespaces, revision and ready pods, as far as they are known. */
+function notesOf({ deployed, deployment, live, findings }: Diagnosis): Notes {
+  const isComplete = live !== undefined && !skippedIn(findings).includes('pods');
+  const groups = Map.groupBy(deployed, ({ workload }) => workload.application);
+  return new Map(
+    [...groups].map(([name, own]) => {
+      const namespaces = [...new Set(own.flatMap(({ namespace }) => namespace ?? []))].join(', ');
+      const entry = deployment?.manifest.applications.get(name ?? '');
+      const rollout = entry?.accepted.length ? ', rollout unfinished' : '';
+      const notes = [
+        ...(namespaces === '' ? [] : [`namespace ${namespaces}`]),
+        ...(entry ? [`revision ${entry.current.slice(0, 8)}${rollout}`] : []),
+        ...(isComplete || own.some(({ pods }) => pods.length > 0) ? [readyPodsOf(own)] : []),
+      ];
+      return [name, notes];
+    }),
+  );
 }
 
 /** Names and versions; no call returns a value. */

@@ -1,10 +1,16 @@
 /** Collects the problems of a cluster's applications, for `doctor`, the dashboard and reports. */
-import { ClientError, type Client, type ReplicaStatus } from '@witan/client';
-import type { EndpointStatus, PendingChange, SettledDeployment } from '@witan/client';
+import { ClientError, isTrustFailure, type Client, type ReplicaStatus } from '@witan/client';
+import type {
+  EndpointStatus,
+  PendingChange,
+  PinnedDeployment,
+  SettledDeployment,
+} from '@witan/client';
 import { CodedError, describeError } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { findTarget } from '../../contexts/find.ts';
+import { CliError } from '../../errors.ts';
 import { isKubernetesEndpoint } from '../../kubectl/pods.ts';
 import { stepOf } from '../../output/next-steps.ts';
 import {
@@ -15,11 +21,13 @@ import {
 import { withStoredInitdata } from '../../workspace/stored.ts';
 import { callFindings, type OpenKey } from './calls.ts';
 import type { Finding } from './findings.ts';
+import { installationAt, type Installation } from './installation.ts';
 import { readPods, type LivePods } from './kubernetes.ts';
 import { workloadWith } from './origins.ts';
 import { activePods, namespaceOf, ordinaryPodFindings, podFindings } from './pods.ts';
 import { recentRefusals, refusalFindings } from './refusals.ts';
 import { approvalFindings, secretFindings } from './waiting.ts';
+import { deployedOf, workloadFindings, type Deployed } from './workloads.ts';
 import { parseStored } from '../../manifests/manifest-file.ts';
 import { endpointsOf } from '../../trust/connect.ts';
 import { LOST_RECORDS, LOST_RECORDS_REMEDY } from '../../protections/cluster-items.ts';
@@ -34,16 +42,26 @@ export interface ApplicationOptions extends ClusterOptions, DocumentOptions {
 export interface Surroundings {
   readonly documents: Documents;
   readonly endpoints: readonly string[];
+  readonly installation?: Installation | undefined;
+  /** The cluster that this machine has verified before. */
+  readonly pinned?: Pick<PinnedDeployment, 'clusterId' | 'manifest'> | undefined;
+  /** From `--manifest`. */
+  readonly expected?: ValidatedManifest | undefined;
   /** Absent if Kubernetes is not asked. */
   readonly readPods?: (namespaces: readonly string[]) => Promise<LivePods>;
   /** Absent if denied calls are not shown. */
   readonly openKey?: OpenKey | undefined;
 }
 
+/** For a diagnosis from the Coordinators' answers alone. */
+export const NO_SURROUNDINGS: Surroundings = { documents: new Map(), endpoints: [] };
+
 /** The findings, and the initdata that was found in files and pods. */
 export interface ApplicationDiagnosis {
   readonly findings: readonly Finding[];
   readonly documents: Documents;
+  readonly live: LivePods | undefined;
+  readonly deployed: readonly Deployed[];
 }
 
 /** Pods are read once, on first use. @throws CliError */
@@ -54,48 +72,64 @@ export async function surroundingsOf(
 ): Promise<Surroundings> {
   const target = await findTarget(context, options);
   const asksKubernetes = options.pods ?? target.endpoints.some(isKubernetesEndpoint);
+  const { endpoints, installation = installationAt(endpoints) } = await locate(context, options);
+  const own = installation === undefined ? [] : [installation.namespace];
   let pods: Promise<LivePods> | undefined;
   return {
     openKey,
-    documents: await readDocuments(await withStoredInitdata(context, options)),
-    endpoints: await endpointsOf(context, options),
-    ...(asksKubernetes && { readPods: (namespaces) => (pods ??= readPods(context, namespaces)) }),
+    documents:
+      endpoints.length === 0
+        ? new Map()
+        : await readDocuments(await withStoredInitdata(context, options)),
+    endpoints,
+    installation,
+    ...(asksKubernetes && {
+      readPods: (namespaces) => (pods ??= readPods(context, [...new Set([...namespaces, ...own])])),
+    }),
   };
 }
 
-/** Diagnoses the applications of the active manifest once, and names them. */
+/** An installation without pods has no endpoints, but Kubernetes may know why. */
+async function locate(
+  context: CommandContext,
+  options: ClusterOptions,
+): Promise<Pick<Surroundings, 'endpoints' | 'installation'>> {
+  try {
+    return { endpoints: await endpointsOf(context, options) };
+  } catch (error) {
+    if (!(error instanceof CliError) || error.code !== 'CLI_NO_PODS') throw error;
+    const [namespace = ''] = String(error.fields['namespace']).split(',', 1);
+    return { endpoints: [], installation: { namespace, name: String(error.fields['name']) } };
+  }
+}
+
+/** Diagnoses the applications of a cluster that has just been verified. */
 export async function diagnoseActive(
   context: CommandContext,
   options: ApplicationOptions,
-  {
-    client,
-    answers,
-    openKey,
-  }: {
-    readonly client: Client;
-    readonly answers: readonly EndpointStatus[];
-    readonly openKey?: OpenKey | undefined;
-  },
-): Promise<{ readonly findings: readonly Finding[]; readonly applications?: readonly string[] }> {
+  { client, answers }: { readonly client: Client; readonly answers: readonly EndpointStatus[] },
+): Promise<Pick<ApplicationDiagnosis, 'findings'>> {
   try {
     const deployment = await client.getDeployment();
     if (deployment.kind === 'founded') return { findings: [] };
     const statuses = answers.flatMap((one) => (one.kind === 'ok' ? [one.status] : []));
-    const surroundings = await surroundingsOf(context, options, openKey);
-    const { findings } = await diagnoseApplications(client, deployment, statuses, surroundings);
-    const workloads = [...deployment.manifest.workloads.values()];
-    return {
-      findings: [
-        ...(deployment.meshCaPolicy === 'per-update' ? [PER_UPDATE_CA] : []),
-        ...(deployment.meshCaLostRecords ? [INCOMPLETE_CA] : []),
-        ...findings,
-      ],
-      applications: workloads.flatMap(({ application }) => application ?? []),
-    };
+    return await diagnoseApplications(
+      client,
+      deployment,
+      statuses,
+      await surroundingsOf(context, options),
+    );
   } catch (error) {
     if (context.signal.aborted) throw error;
     return { findings: skip('applications', error) };
   }
+}
+
+/** The namespaces that a manifest shows. */
+export function namespacesOf(manifest: ValidatedManifest): readonly string[] {
+  return [
+    ...new Set([...manifest.workloads.values()].flatMap((one) => namespaceOf(one, manifest) ?? [])),
+  ];
 }
 
 const PER_UPDATE_CA: Finding = {
@@ -118,12 +152,9 @@ export async function diagnoseApplications(
   const skipped: Finding[] = [];
   const attempt = async <Value>(check: string, read: Promise<Value> | undefined) =>
     await read?.catch((error: unknown) => void skipped.push(...skip(check, error)));
-  const namespaces = [...active.workloads.values()].flatMap(
-    (one) => namespaceOf(one, active) ?? [],
-  );
   const { openKey } = surroundings;
   const [live, pending, secrets, calls = []] = await Promise.all([
-    attempt('pods', surroundings.readPods?.([...new Set(namespaces)])),
+    attempt('pods', surroundings.readPods?.(namespacesOf(active))),
     attempt('approvals', readPending(client)),
     attempt('secrets', client.listSecrets()),
     attempt('calls', openKey && callFindings(client, deployment, openKey)),
@@ -147,14 +178,22 @@ export async function diagnoseApplications(
     : undefined;
   const { changes = [], proposed = new Map<string, ValidatedManifest>() } = pending ?? {};
   const manifests = { generation: mark.generation, history: history ?? [active], proposed };
-  const expected = { ...surroundings, clusterId, active, manifests, documents };
+  const expected = { ...surroundings, clusterId, active, manifests, documents, live };
+  const deployed = deployedOf(active, live);
   const compared =
     live === undefined
       ? notCompared(surroundings)
-      : [...podFindings(pods, expected), ...ordinaryPodFindings(pods, expected), ...live.findings];
+      : [
+          ...podFindings(pods, expected),
+          ...workloadFindings(deployed, live),
+          ...ordinaryPodFindings(pods, expected),
+          ...live.findings,
+        ];
   // A pod that Kubernetes lists is reported once, with its name.
   const others = refusals.filter(({ initdataDigest = '' }) => !strangers.has(initdataDigest));
   const findings = [
+    ...(deployment.meshCaPolicy === 'per-update' ? [PER_UPDATE_CA] : []),
+    ...(deployment.meshCaLostRecords ? [INCOMPLETE_CA] : []),
     ...compared,
     ...refusalFindings(others, manifests),
     ...calls,
@@ -162,7 +201,7 @@ export async function diagnoseApplications(
     ...approvalFindings(changes, active, proposed),
     ...skipped,
   ];
-  return { findings, documents };
+  return { findings, documents, live, deployed };
 }
 
 function notCompared(surroundings: Surroundings): readonly Finding[] {
@@ -171,10 +210,15 @@ function notCompared(surroundings: Surroundings): readonly Finding[] {
   return [{ check: 'pods', state: 'ok', skipped: true, found, next: '' }];
 }
 
-/** Coordinators that do not know a call have nothing to report through it. */
-function skip(check: string, error: unknown): readonly Finding[] {
+/** The finding for a check that could not run; none if the Coordinators do not know the call. */
+export function skip(check: string, error: unknown): readonly Finding[] {
   if (!(error instanceof CodedError)) throw error;
   if (error instanceof ClientError && error.fields['status'] === 'UNIMPLEMENTED') return [];
+  if (error instanceof ClientError && isTrustFailure(error.code)) {
+    return [
+      { check: 'evidence', state: 'failed', found: describeError(error), next: stepOf(error) },
+    ];
+  }
   const found = `cannot check ${check}: ${describeError(error)}`;
   return [{ check, state: 'warning', skipped: true, found, next: stepOf(error) }];
 }

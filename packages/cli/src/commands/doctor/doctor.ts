@@ -1,8 +1,9 @@
 /** `witan doctor`: diagnoses why a cluster cannot be reached, verified or used. */
 import { access, constants } from 'node:fs/promises';
 import { connect as openSocket } from 'node:net';
-import type { Client } from '@witan/client';
+import { ClientError, type Client, type EndpointStatus } from '@witan/client';
 import { CodedError, describeError, printable } from '@witan/core';
+import type { ValidatedManifest } from '@witan/manifest';
 import { resolveAddress } from '@witan/transport';
 import { clientFor, type StatusOptions } from '../status/status.ts';
 import { timeoutMsOf, type CommandContext } from '../../context.ts';
@@ -11,12 +12,14 @@ import { CliError } from '../../errors.ts';
 import { appraiseMembers, type MemberAppraisal } from '../../reference-values/member-appraisal.ts';
 import { stepOf } from '../../output/next-steps.ts';
 import { table } from '../../output/printer.ts';
-import { diagnoseActive, type ApplicationOptions } from './applications.ts';
+import { NO_SURROUNDINGS, skip, surroundingsOf, type ApplicationOptions } from './applications.ts';
 import { ownerKeyOf, type CallOptions } from './calls.ts';
-import { findingsOf, skippedIn, unreachable, type Finding } from './findings.ts';
+import { diagnose } from './diagnosis.ts';
+import { skippedIn, unreachable, type Finding } from './findings.ts';
 import { firmwareFindings } from './firmware.ts';
 import { readManifest } from '../../manifests/manifest-file.ts';
-import { endpointsOf } from '../../trust/connect.ts';
+import type { Trusted } from '../../trust/trust.ts';
+import { endpointsOf, pinnedDeployment } from '../../trust/connect.ts';
 import { Steps } from '../../kubernetes/steps.ts';
 
 /** Options of `witan doctor`. */
@@ -24,24 +27,16 @@ export type DoctorOptions = StatusOptions & ApplicationOptions & CallOptions;
 
 const PROBE_MS = 3_000;
 
-const UNCONFIRMED: Finding = {
-  check: 'applications',
-  state: 'warning',
-  skipped: true,
-  found: 'not checked, because no quorum has confirmed the active manifest',
-  next: 'run witan doctor again when a majority of the replicas is serving',
-};
-
-interface Diagnosis {
+interface Report {
   readonly findings: readonly Finding[];
-  readonly members?: readonly MemberAppraisal[];
+  readonly members: readonly MemberAppraisal[];
   /** Names of the active manifest's applications. */
-  readonly applications?: readonly string[];
+  readonly applications: readonly string[];
 }
 
 /** @throws CliError CLI_UNHEALTHY after the findings were printed, where one has failed */
 export async function doctor(context: CommandContext, options: DoctorOptions): Promise<void> {
-  const { findings, members = [], applications = [] } = await diagnose(context, options);
+  const { findings, members, applications } = await examine(context, options);
   const failed = findings.filter(({ state }) => state === 'failed');
   context.printer.result<'Doctor'>(
     {
@@ -85,62 +80,74 @@ function rowsOf(findings: readonly Finding[]): readonly (readonly string[])[] {
   ]);
 }
 
-async function diagnose(context: CommandContext, options: DoctorOptions): Promise<Diagnosis> {
-  const settings = await settingsFinding(context, options);
-  let endpoints: readonly string[];
-  try {
+async function examine(context: CommandContext, options: DoctorOptions): Promise<Report> {
+  const findings = [await settingsFinding(context, options)];
+  const attempt = async <Value>(
+    step: Promise<Value>,
+    report: (error: Error) => readonly Finding[],
+  ) =>
+    await step.catch((error: unknown) => {
+      if (!(error instanceof CodedError) || context.signal.aborted) throw error;
+      return void findings.push(...report(error));
+    });
+  const endpoints = await attempt(endpointsOf(context, options), (error) => [
+    failure('endpoints', error),
+  ]);
+  if (endpoints !== undefined) {
     const { context: named } = await findTarget(context, options);
-    endpoints = await endpointsOf(context, options);
-    const from = named === undefined ? '' : ` (context ${named.name})`;
-    const found = `${endpoints.join(', ')}${from}`;
-    const cluster = await diagnoseCluster(context, options, endpoints);
-    const chosen: Finding = { check: 'endpoints', state: 'ok', found, next: '' };
-    return { ...cluster, findings: [settings, chosen, ...cluster.findings] };
-  } catch (error) {
-    if (!(error instanceof CodedError) || context.signal.aborted) throw error;
-    return { findings: [settings, failure('endpoints', error)] };
+    const found = `${endpoints.join(', ')}${named === undefined ? '' : ` (context ${named.name})`}`;
+    findings.push({ check: 'endpoints', state: 'ok', found, next: '' });
+  }
+  const asked =
+    endpoints &&
+    (await attempt(ask(context, options, endpoints), (error) => [failure('trust', error)]));
+  if (endpoints !== undefined && asked === undefined) {
+    // There is no trust anchor, but unauthenticated connectivity checks still help.
+    findings.push(...(await Promise.all(endpoints.map((endpoint) => probe(context, endpoint)))));
+  }
+  const { client, answers = [], pinned, expected, options: own = options } = asked ?? {};
+  try {
+    const surroundings = await attempt(
+      surroundingsOf(context, own, ownerKeyOf(context, own)),
+      (error) => (asked ? skip('applications', error) : []),
+    );
+    const found = await diagnose(client, answers, {
+      ...(surroundings ?? NO_SURROUNDINGS),
+      pinned,
+      expected,
+    });
+    if (context.signal.aborted) throw new ClientError('CLIENT_ABORTED');
+    const members =
+      client &&
+      found.deployment &&
+      (await attempt(appraise(client, found.deployment.manifest, own), (error) => [
+        { ...failure('firmware', error), state: 'warning' },
+      ]));
+    return {
+      findings: [...findings, ...found.findings, ...(members ? firmwareFindings(members) : [])],
+      members: members ?? [],
+      applications: found.deployed.flatMap(({ workload }) => workload.application ?? []),
+    };
+  } finally {
+    client?.close();
   }
 }
 
-async function diagnoseCluster(
+/** Attests each replica, and asks for its status. */
+async function ask(
   context: CommandContext,
   given: DoctorOptions,
   endpoints: readonly string[],
-): Promise<Diagnosis> {
-  try {
-    const options = await afterFirstContact(context, given);
-    const { client } = await clientFor(context, options);
-    try {
-      const answers = await client.getStatus();
-      const findings = findingsOf(answers, Date.now());
-      // Without a quorum, a query would only wait for its timeout.
-      const isServing = answers.some(
-        (one) => one.kind === 'ok' && one.status.mark?.confirmed === true,
-      );
-      if (!isServing) {
-        const hasManifest = answers.some((one) => one.kind === 'ok' && one.status.mark);
-        return { findings: hasManifest ? [...findings, UNCONFIRMED] : findings };
-      }
-      const firmware = await diagnoseFirmware(context, options, client);
-      const pods = await diagnoseActive(context, options, {
-        client,
-        answers,
-        openKey: ownerKeyOf(context, options),
-      });
-      return {
-        ...firmware,
-        ...pods,
-        findings: [findings, firmware.findings, pods.findings].flat(),
-      };
-    } finally {
-      client.close();
-    }
-  } catch (error) {
-    if (!(error instanceof CodedError) || context.signal.aborted) throw error;
-    // There is no trust anchor, but unauthenticated connectivity checks still help.
-    const probes = endpoints.map((endpoint) => probe(context, endpoint));
-    return { findings: [failure('trust', error), ...(await Promise.all(probes))] };
-  }
+): Promise<
+  Trusted & { readonly options: DoctorOptions; readonly answers: readonly EndpointStatus[] }
+> {
+  const options = await afterFirstContact(context, given);
+  const trust = await clientFor(context, options);
+  const asked = { ...trust, options, answers: await trust.client.getStatus() };
+  if (options.referenceValues === undefined || options.cluster !== undefined) return asked;
+  // Reference values select no cluster, but one that was verified at these endpoints is expected.
+  const pinned = await pinnedDeployment(context, options);
+  return pinned?.endpoints.some((one) => endpoints.includes(one)) ? { ...asked, pinned } : asked;
 }
 
 /** An owner's key is the trust anchor if nothing else is. */
@@ -156,22 +163,16 @@ async function afterFirstContact(
 }
 
 /** Compares the members with `--manifest` if it is given, and else with the active manifest. */
-async function diagnoseFirmware(
-  context: CommandContext,
-  options: DoctorOptions,
+async function appraise(
   client: Client,
-): Promise<Diagnosis> {
-  try {
-    const deployment = await client.getDeployment();
-    if (deployment.kind === 'founded') return { findings: [] };
-    const { manifest: active } = deployment;
-    const wanted = options.manifest === undefined ? active : await readManifest(options.manifest);
-    const members = await appraiseMembers(client, active, wanted);
-    return { findings: firmwareFindings(members), members };
-  } catch (error) {
-    if (!(error instanceof CodedError) || context.signal.aborted) throw error;
-    return { findings: [{ ...failure('firmware', error), state: 'warning' }] };
-  }
+  active: ValidatedManifest,
+  { manifest }: DoctorOptions,
+): Promise<readonly MemberAppraisal[]> {
+  return await appraiseMembers(
+    client,
+    active,
+    manifest === undefined ? active : await readManifest(manifest),
+  );
 }
 
 function failure(check: string, error: Error): Finding {

@@ -1,6 +1,7 @@
 /** Derives problems and suggested fixes from the replicas' statuses. */
 import { isTrustFailure, type EndpointStatus, type ReplicaStatus } from '@witan/client';
 import { describeError } from '@witan/core';
+import { reasonOf } from '../../output/attempt-notes.ts';
 import { VERSION } from '../../version.ts';
 import { limitFindings } from './limits.ts';
 
@@ -23,6 +24,8 @@ export function skippedIn(findings: readonly Finding[]): readonly string[] {
   return [...new Set(findings.filter(({ skipped }) => skipped).map(({ check }) => check))];
 }
 
+/** Enough free space on any volume, such as a large disk that other programs share. */
+const AMPLE_BYTES = 4 * 2 ** 30;
 const CLOCKS_APART_MS = 60_000;
 
 /** Explanations of connection failures, by transport error code. */
@@ -42,19 +45,92 @@ const UNREACHABLE: Readonly<Record<string, readonly [found: string, next: string
   ],
 };
 
-/** @param nowMs of this machine's clock, milliseconds since 1970 */
-export function findingsOf(answers: readonly EndpointStatus[], nowMs: number): readonly Finding[] {
+/**
+ * @param nowMs of this machine's clock, milliseconds since 1970
+ * @param pinnedId the cluster that this machine has verified before
+ */
+export function findingsOf(
+  answers: readonly EndpointStatus[],
+  nowMs: number,
+  pinnedId?: string,
+): readonly Finding[] {
   const statuses = answers.flatMap((answer) => (answer.kind === 'ok' ? [answer.status] : []));
   const failed = answers.flatMap((answer) => (answer.kind === 'failed' ? [answer] : []));
+  const empty =
+    pinnedId === undefined
+      ? []
+      : statuses.filter(({ phase, clusterId }) => phase === 'founded' && clusterId !== pinnedId);
   return [
+    ...(empty.length === 0 ? [] : [stateLost(empty, answers, pinnedId ?? '')]),
     ...failed.map(unanswered),
     ...statuses
-      .filter(({ phase }) => phase !== 'serving')
+      .filter((status) => status.phase !== 'serving' && !empty.includes(status))
       .map((status) => withoutSlot(status, statuses) ?? notServing(status)),
-    ...(statuses.length === 0 ? [] : [quorumOf(statuses), versionsOf(statuses)]),
+    ...(statuses.length === empty.length ? [] : [quorumOf(statuses), versionsOf(statuses)]),
     ...statuses.flatMap((status) => clockOf(status, nowMs)),
     ...statuses.flatMap(servicesOf),
+    ...statuses.flatMap(volumeOf),
+    ...statuses.flatMap(restrictionOf),
     ...limitFindings(statuses),
+  ];
+}
+
+/** Replicas that all start with empty volumes bootstrap a new cluster, and look healthy. */
+function stateLost(
+  empty: readonly ReplicaStatus[],
+  answers: readonly EndpointStatus[],
+  pinnedId: string,
+): Finding {
+  const slots = [...new Set(empty.map(({ slot }) => slot))].join(', ');
+  const found = `a new, empty cluster runs on ${slots} in place of ${pinnedId.slice(0, 16)}`;
+  if (
+    answers.some(
+      (one) => one.kind !== 'ok' || one.status.mark !== undefined || one.status.phase === 'sealed',
+    )
+  ) {
+    const next =
+      'do not set a manifest; other replicas may still have the state, so check them and the ' +
+      'endpoints before you consider a backup';
+    return { check: 'phase', state: 'failed', found, next };
+  }
+  return {
+    check: 'state',
+    state: 'failed',
+    found: `the Coordinators have lost their state: ${found}`,
+    next:
+      'do not set a manifest or deploy; start them with their old volumes, or make sure that ' +
+      'the old cluster is gone for good and run ' +
+      'witan backup restore FILE --key KEY (docs/operate/backup.md); if you expect a new ' +
+      'cluster, pass --cluster new with --manifest FILE',
+  };
+}
+
+/** A leader can be held back by its floor keeper, or by a recovery that nobody has confirmed. */
+function restrictionOf({ slot, phase, role, explanation }: ReplicaStatus): readonly Finding[] {
+  if (phase !== 'serving' || role !== 'leader' || explanation === 'Serving.') return [];
+  const state = explanation.startsWith('Serving.') ? 'warning' : 'failed';
+  const next = 'see docs/operate/recovery.md';
+  return [{ check: 'phase', state, found: `${slot}: ${explanation}`, next }];
+}
+
+/** Corresponds to the alerts WitanJournalWaits and WitanVolumeFillsUp. */
+function volumeOf({ slot, counters }: ReplicaStatus): readonly Finding[] {
+  const {
+    journal_waiting: waits = 0,
+    volume_bytes: size = 0,
+    volume_free_bytes: free = size,
+  } = counters;
+  if (waits === 0 && free >= Math.min(size / 4, AMPLE_BYTES)) return [];
+  const level = waits > 0 ? 'full' : `only ${Math.floor((100 * free) / size)}% free`;
+  const next =
+    'expand the volumes, and do not restart the replica (docs/install/coordinator-storage.md)';
+  return [
+    {
+      check: 'volume',
+      state: waits > 0 ? 'failed' : 'warning',
+      found: `the volume of ${slot} is ${level}`,
+      next,
+    },
   ];
 }
 
@@ -62,16 +138,19 @@ function unanswered({ endpoint, error }: EndpointStatus & { kind: 'failed' }): F
   if (isTrustFailure(error.code)) {
     const { check, detail } = error.fields;
     const why = detail === undefined ? describeError(error) : `${String(check)}: ${String(detail)}`;
+    const mayBeOther = ['CLIENT_COORDINATOR_REFUSED', 'CLIENT_OTHER_CLUSTER'].includes(error.code);
     return {
       check: 'evidence',
       state: 'failed',
       found: `${endpoint} is refused: ${why}`,
-      next:
-        'do not trust it; if you expect a different cluster, pass --cluster new or ' +
-        '--manifest FILE',
+      next: mayBeOther
+        ? 'do not trust it; if you expect a different cluster, pass --cluster new or ' +
+          '--manifest FILE'
+        : (error.nextStep ?? ''),
     };
   }
-  return unreachable(endpoint, String(error.fields['reason'] ?? error.code));
+  const reason = String(error.fields['reason'] ?? error.code);
+  return unreachable(endpoint, reason in UNREACHABLE ? reason : `${reasonOf(error)} (${reason})`);
 }
 
 /** @param reason code of the channel's error */
@@ -95,15 +174,20 @@ function withoutSlot(own: ReplicaStatus, all: readonly ReplicaStatus[]): Finding
   };
 }
 
+const RECOVER = 'witan recover --status shows what the owners must provide';
+const PHASE_STEPS: Partial<Record<ReplicaStatus['phase'], string>> = {
+  sealed: RECOVER,
+  discovering: 'check that all replicas run, and can resolve and reach each other',
+  founded:
+    'set the first manifest only if the installation is new; otherwise see docs/operate/backup.md',
+};
+
 function notServing({ slot, phase, explanation }: ReplicaStatus): Finding {
-  const isSealed = phase === 'sealed';
   return {
     check: 'phase',
-    state: isSealed || phase === 'removed' ? 'failed' : 'warning',
+    state: phase === 'sealed' || phase === 'removed' ? 'failed' : 'warning',
     found: `${slot} is ${phase}: ${explanation}`,
-    next: isSealed
-      ? 'witan recover --status shows what the owners must provide'
-      : 'wait a moment and retry',
+    next: PHASE_STEPS[phase] ?? 'wait a moment and retry',
   };
 }
 
@@ -117,7 +201,9 @@ function quorumOf(statuses: readonly ReplicaStatus[]): Finding {
   const isLed = statuses.some(({ leader }) => leader !== '');
   const missing = voters.filter((one) => !heard.includes(one)).map(({ slot }) => slot);
   if (!isLed) {
-    const next = 'restart the unreachable replicas on their disks';
+    const next = statuses.some(({ phase }) => phase === 'sealed')
+      ? RECOVER
+      : 'restart the unreachable replicas on their disks, and keep the others running';
     return { check: 'quorum', state: 'failed', found: 'there is no leader', next };
   }
   const vacant = (view?.slots ?? []).filter((slot) => members.every((one) => one.slot !== slot));

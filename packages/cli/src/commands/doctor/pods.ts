@@ -1,14 +1,16 @@
 /** Compares the pods in Kubernetes with the manifest. */
 import { INITIALIZER_NAME, WORKLOAD_NAME } from '@witan/kubernetes';
-import { INITDATA_ANNOTATION, POLICY_ENTRY } from '@witan/manifest';
+import { hasOrdinal, INITDATA_ANNOTATION, POLICY_ENTRY } from '@witan/manifest';
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import { fieldsOf } from '@witan/core';
 import { initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.ts';
-import { lastLine } from '../../kubectl/kubectl.ts';
-import { shellWord } from '../../output/shell-word.ts';
+import { REDEPLOY } from '../../kubernetes/blockers.ts';
+import { isReady } from '../../kubernetes/pod-status.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import type { Documents, Initdata } from '../../protections/documents.ts';
 import type { Finding } from './findings.ts';
+import { installationAt } from './installation.ts';
+import { blockerIn, type LivePods } from './kubernetes.ts';
 import { originOf, workloadWith, type KnownManifests } from './origins.ts';
 
 /** A pod that has neither finished nor been deleted. */
@@ -25,6 +27,7 @@ export interface Expected {
   readonly active: ValidatedManifest;
   readonly manifests: KnownManifests;
   readonly documents: Documents;
+  readonly live?: LivePods | undefined;
 }
 
 /** What is wrong with one pod. Pods with the same problem are reported together. */
@@ -34,8 +37,6 @@ interface Problem extends Omit<Finding, 'found' | 'application'> {
 }
 
 const PODS_NAMED_MAX = 5;
-const PENDING_MINUTES_MAX = 5;
-const REDEPLOY = 'install it again with witan helm upgrade or witan deploy';
 
 /** Parses each distinct initdata annotation once. */
 export function activePods(objects: readonly KubeObject[]): readonly Pod[] {
@@ -61,7 +62,40 @@ export function podFindings(pods: readonly Pod[], expected: Expected): readonly 
     const found = `${length} ${length === 1 ? 'pod matches' : 'pods match'} the manifest`;
     return [{ check: 'pods', state: 'ok', found, next: '' }];
   }
-  const groups = Map.groupBy(problems, ({ pod, reason }) => `${pod.namespace} ${reason}`);
+  return grouped(problems);
+}
+
+/**
+ * Without a quorum, reports only the pods that do not work.
+ *
+ * @param known may be outdated, so a pod that it does not list is not called refused
+ */
+export function unconfirmedPodFindings(
+  live: LivePods,
+  known: ValidatedManifest | undefined,
+  endpoints: readonly string[],
+): readonly Finding[] {
+  const problems = activePods(live.pods)
+    .filter(isInjected)
+    .flatMap((pod) => {
+      const { initdata, object } = pod;
+      if (initdata === undefined) return [];
+      const listed = known && workloadWith(known, initdata.digest);
+      if (listed === undefined && callsUs(initdata, endpoints) !== true) return [];
+      const workload = listed ?? known?.workloads.get(String(initdata.settings['workload']));
+      const problem = blocked(pod, workload, live);
+      return problem === undefined ? [] : [{ ...problem, pod: object.metadata }];
+    });
+  return grouped(problems);
+}
+
+function grouped(
+  problems: readonly (Problem & { readonly pod: KubeObject['metadata'] })[],
+): readonly Finding[] {
+  const groups = Map.groupBy(
+    problems,
+    ({ pod, state, reason }) => `${pod.namespace} ${state} ${reason}`,
+  );
   return [...groups.values()].flatMap((same) =>
     same.slice(0, 1).map(({ check, state, workload, reason, next, pod }): Finding => {
       const who = podList(same.map((one) => one.pod.name));
@@ -110,14 +144,16 @@ function isInjected({ object, initdata }: Pod): boolean {
   return initdata !== undefined && hasInitializer && runtimeClassName !== undefined;
 }
 
-function refused({ object, initdata }: Pod, expected: Expected): Problem | undefined {
+function refused(pod: Pod, expected: Expected): Problem | undefined {
+  const { initdata } = pod;
   if (initdata === undefined) return undefined;
   const failed = { check: 'refused', state: 'failed' } as const;
   const { clusterId = expected.clusterId } = initdata.binding ?? {};
   const isPinnedElsewhere = clusterId !== expected.clusterId;
   const workload = workloadWith(expected.active, initdata.digest);
   if (workload !== undefined) {
-    if (!isPinnedElsewhere) return notStarted(object, workload) ?? stuck(object, workload);
+    if (!isPinnedElsewhere)
+      return beyondOrdinals(pod, workload) ?? blocked(pod, workload, expected.live);
     const reason = `${workload.name} accepts only cluster ${clusterId}`;
     return { ...failed, workload, reason, next: `generate it for this cluster: ${REDEPLOY}` };
   }
@@ -134,7 +170,7 @@ function refused({ object, initdata }: Pod, expected: Expected): Problem | undef
  * @returns undefined if the installation's name is unknown
  */
 function callsUs({ settings }: Initdata, endpoints: readonly string[]): boolean | undefined {
-  const [, name, namespace] = /^[^.]+\.([^.]+)-peers\.([^.]+)\.svc:/.exec(endpoints[0] ?? '') ?? [];
+  const { name, namespace } = installationAt(endpoints) ?? {};
   if (name === undefined) return undefined;
   const services = [name, `${name}-peers`, `${name}-all`].map((one) => `.${one}.${namespace}.`);
   return [fieldsOf(settings['coordinator'])['endpoints']]
@@ -142,47 +178,36 @@ function callsUs({ settings }: Initdata, endpoints: readonly string[]): boolean 
     .some((one) => services.some((part) => `.${String(one).replace(':', '.')}`.includes(part)));
 }
 
-/** The manifest lists the pod, but its guest policy or its initializer stops it. */
-function notStarted({ status, metadata }: KubeObject, workload: Workload): Problem | undefined {
-  const { initContainerStatuses = [], containerStatuses = [] } = status ?? {};
-  const problem = { check: 'refused', state: 'failed', workload } as const;
-  for (const { name, state, lastState } of [...initContainerStatuses, ...containerStatuses]) {
-    const exit = state?.waiting === undefined ? state?.terminated : lastState?.terminated;
-    if ([state?.waiting?.message, exit?.message].some((one) => one?.includes(BLOCKED))) {
-      const reason = `the guest policy of ${workload.name} refuses container ${name}`;
-      const next =
-        `the pod differs from what was signed: ${REDEPLOY}; ` + 'see also witan policy explain';
-      return { ...problem, reason, next };
-    }
-    if (name !== INITIALIZER_NAME || exit === undefined || exit.exitCode === 0) continue;
-    const why = lastLine(exit.message ?? '') || `exit code ${exit.exitCode}`;
-    const next = `kubectl logs ${targetOf(metadata)} --container ${name}`;
-    return { ...problem, reason: `the initializer of ${workload.name} fails: ${why}`, next };
-  }
-  return undefined;
+function blocked(
+  { object, initdata }: Pod,
+  workload: Workload | undefined,
+  live: Partial<LivePods> = {},
+): Problem | undefined {
+  const blocker = blockerIn(live, object);
+  if (blocker === undefined) return undefined;
+  const { stage: check, isFailure, text, next } = blocker;
+  const reason = `${workload?.name ?? String(initdata?.settings['workload'])}: ${text}`;
+  return { check, state: isFailure ? 'failed' : 'warning', workload, reason, next };
 }
 
-/** The host chooses both names. Neither may become shell syntax or an option of kubectl. */
-function targetOf({ namespace, name }: KubeObject['metadata']): string {
-  return `--namespace ${shellWord(namespace)} ${shellWord(name.replace(/^-+/, ''))}`;
-}
-
-/** A pod that cannot be scheduled, mount a volume or pull an image never asks a Coordinator. */
-function stuck({ status, metadata }: KubeObject, workload: Workload): Problem | undefined {
-  const { creationTimestamp = '' } = metadata;
-  const isOld = Date.now() - Date.parse(creationTimestamp) > PENDING_MINUTES_MAX * 60_000;
-  if (status?.phase !== 'Pending' || !isOld) return undefined;
+/** `kubectl scale` adds members that the owners have not approved. */
+function beyondOrdinals({ object, initdata }: Pod, workload: Workload): Problem | undefined {
+  const { ordinals, volumes } = initdata?.settings ?? {};
+  const [, ordinal] = /-(\d+)$/.exec(object.metadata.name) ?? [];
+  const statesOrdinal = ordinals === true || fieldsOf(volumes)['ordinals'] === true;
+  if (!statesOrdinal || ordinal === undefined || hasOrdinal(workload, Number(ordinal)))
+    return undefined;
+  const { start, count } = workload.ordinals;
+  const last = start + count - 1;
   return {
-    check: 'pending',
-    state: 'warning',
+    check: 'refused',
+    // A StatefulSet that is scaled down removes its pods one at a time.
+    state: isReady(object) ? 'warning' : 'failed',
     workload,
-    reason: `${workload.name} has not started within ${PENDING_MINUTES_MAX} minutes`,
-    next: `kubectl describe pod ${targetOf(metadata)}`,
+    reason: `the manifest lists only the ordinals ${start} to ${last} of ${workload.name}`,
+    next: `scale the StatefulSet back to ${count}, or set replicas in your files and ${REDEPLOY}`,
   };
 }
-
-/** How Kata's agent refuses a request. */
-const BLOCKED = 'is blocked by policy';
 
 /** Where the pods of a workload are expected. */
 interface PodLocation {
@@ -236,7 +261,9 @@ function unprotected({ object }: Pod, places: readonly PodLocation[]): Problem |
 }
 
 /** The names that the workload object of a pod can have. */
-function ownersOf({ metadata: { name, ownerReferences = [] } }: KubeObject): readonly string[] {
+export function ownersOf({
+  metadata: { name, ownerReferences = [] },
+}: KubeObject): readonly string[] {
   if (ownerReferences.length === 0) return [name];
   // Deployments append a hash to the names of their ReplicaSets, and CronJobs a time to Jobs.
   const suffixes: Readonly<Record<string, RegExp>> = { ReplicaSet: /-[a-z0-9]+$/, Job: /-\d{8,}$/ };

@@ -59,14 +59,15 @@ export async function status(context: CommandContext, options: StatusOptions): P
 }
 
 /** A client for replicas that may have no manifest yet. @throws CliError, ClientError */
-export async function clientFor(
-  context: CommandContext,
-  options: StatusOptions,
-): Promise<Pick<Trusted, 'client' | 'pinned'>> {
+export async function clientFor(context: CommandContext, options: StatusOptions): Promise<Trusted> {
   const { referenceValues } = options;
   if (referenceValues === undefined) return await trusted(context, options);
   const coordinators = await coordinatorsIn(referenceValues);
-  return { client: await connect(context, options, coordinators), pinned: undefined };
+  return {
+    client: await connect(context, options, coordinators),
+    pinned: undefined,
+    expected: undefined,
+  };
 }
 
 async function coordinatorsIn(path: string) {

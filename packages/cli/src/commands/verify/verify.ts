@@ -130,7 +130,16 @@ async function diagnose(
   return own;
 }
 
-const POD_CHECKS = ['applications', 'pods', 'refused', 'unprotected', 'pending', 'ordinary'];
+const POD_CHECKS = [
+  'applications',
+  'pods',
+  'refused',
+  'unprotected',
+  'pending',
+  'unready',
+  'workloads',
+  'ordinary',
+];
 
 const NO_MANIFEST: Review = {
   items: [

@@ -1,0 +1,48 @@
+/** Explains from Kubernetes why Coordinators do not answer. */
+import type { ReplicaStatus } from '@witan/client';
+import { targetOf } from '../../kubernetes/blockers.ts';
+import { isActive, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
+import type { Finding } from './findings.ts';
+import type { Installation } from './installation.ts';
+import { blockerIn, wantedBy, type LivePods } from './kubernetes.ts';
+import { uncreated } from './workloads.ts';
+
+const CHECK = 'coordinators';
+
+/** @param statuses of the replicas that have answered */
+export function coordinatorFindings(
+  { namespace, name }: Installation,
+  live: LivePods,
+  statuses: readonly ReplicaStatus[],
+): readonly Finding[] {
+  const isOwn = ({ metadata }: KubeObject): boolean =>
+    metadata.namespace === namespace &&
+    metadata.labels?.['app.kubernetes.io/name'] === 'witan' &&
+    metadata.labels['app.kubernetes.io/instance'] === name;
+  const pods = live.pods.filter(isOwn);
+  const ofPods = pods.filter(isActive).flatMap((pod): readonly Finding[] => {
+    const status = statuses.find(({ slot }) => slot === pod.metadata.name);
+    const blocker = blockerIn(live, pod);
+    // A replica without a quorum is never ready, and its own status says why.
+    if (blocker === undefined || (status && status.mark?.confirmed !== true)) return [];
+    const state = blocker.isFailure && status === undefined ? 'failed' : 'warning';
+    const found = `pod ${pod.metadata.name} in ${namespace}: ${blocker.text}`;
+    return [{ check: CHECK, state, found, next: blocker.next }];
+  });
+  const set = live.controllers?.find((one) => one.kind === 'StatefulSet' && isOwn(one));
+  if (set === undefined) return ofPods;
+  const lacking = uncreated(set, pods, live).map((one) => ({ ...one, check: CHECK }));
+  return [...ofPods, ...lacking, ...scaledDown(set, statuses)];
+}
+
+function scaledDown(set: KubeObject, statuses: readonly ReplicaStatus[]): readonly Finding[] {
+  const counts = statuses.map(
+    ({ slots, members }) => slots.filter((slot) => members.some((one) => one.slot === slot)).length,
+  );
+  const members = Math.max(0, ...counts);
+  if (wantedBy(set) >= Math.max(members, 1)) return [];
+  const found = `${titleOf(set)} was scaled down to ${wantedBy(set)}`;
+  const count = members === 0 ? 'N, where N is the number of slots' : members;
+  const next = `kubectl scale statefulset ${targetOf(set)} --replicas ${count}`;
+  return [{ check: CHECK, state: 'failed', found, next }];
+}
