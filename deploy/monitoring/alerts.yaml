@@ -16,6 +16,7 @@ spec:
             severity: critical
           annotations:
             summary: No replica is ready.
+            runbook: docs/operate/runbooks.md#no-replica-serves
             description: >-
               No leader is elected, or all replicas wait for a recovery. Workloads get no
               certificates. /readyz of each replica says what it waits for.
@@ -26,6 +27,7 @@ spec:
             severity: critical
           annotations:
             summary: No replica answers monitoring.
+            runbook: docs/operate/runbooks.md#no-replica-serves
             description: >-
               All are gone, or cannot be reached from Prometheus. A cluster that has lost every
               process needs its owners, or a sealing provider.
@@ -36,6 +38,7 @@ spec:
             severity: warning
           annotations:
             summary: A replica has not been ready for ten minutes.
+            runbook: docs/operate/runbooks.md#a-replica-is-down
             description: >-
               {{ $labels.pod }} does not catch up, is not let in, or hears no leader. Its /readyz
               and its log say why.
@@ -48,6 +51,7 @@ spec:
             severity: warning
           annotations:
             summary: The loss of one more voter stops the cluster.
+            runbook: docs/operate/runbooks.md#a-replica-is-down
             description: >-
               {{ $labels.pod }} leads and hears {{ $value }} voters, itself included, which is just
               a quorum. Bring the others back before anything else is stopped.
@@ -59,6 +63,7 @@ spec:
             severity: warning
           annotations:
             summary: The epoch rose, as after every full recovery.
+            runbook: docs/operate/runbooks.md#the-cluster-was-recovered
             description: >-
               The cluster was opened again after it had lost its majority. The history says who
               authorised it; compare with what owners know.
@@ -68,6 +73,7 @@ spec:
             severity: warning
           annotations:
             summary: A second process asked for the slot of a live replica.
+            runbook: docs/operate/runbooks.md#two-processes-claim-a-slot
             description: >-
               Two pods run with one slot's name, or the host runs a copy. The log names the slot.
         - alert: WitanZombieRefused
@@ -76,6 +82,7 @@ spec:
             severity: warning
           annotations:
             summary: A replaced replica came back.
+            runbook: docs/operate/runbooks.md#two-processes-claim-a-slot
             description: >-
               A process went on after its successor had taken its slot: a node that was cut off or
               paused, or a host that plays back. A replica without the active seed also counts.
@@ -89,6 +96,7 @@ spec:
             severity: warning
           annotations:
             summary: The mesh CA ends within 90 days.
+            runbook: docs/operate/runbooks.md#a-ca-expires
             description: >-
               Certificates of workloads end with it at the latest. Rotate it in the steps of
               `witan rotate mesh-ca`, or of `witan rotate root` if the root ends too.
@@ -101,6 +109,7 @@ spec:
             severity: warning
           annotations:
             summary: The root CA ends within a year.
+            runbook: docs/operate/runbooks.md#a-ca-expires
             description: >-
               Clients pin it, so its successor has to be given out early: `witan rotate root`.
         - alert: WitanBlocked
@@ -110,6 +119,7 @@ spec:
             severity: warning
           annotations:
             summary: A replica is blocked for longer than an election takes to begin.
+            runbook: docs/operate/runbooks.md#a-replica-lacks-cpu
             description: >-
               {{ $labels.pod }} was blocked for {{ $value | humanizeDuration }} at a time. Leaders
               lose their office by this: give it more CPU.
@@ -120,6 +130,7 @@ spec:
             severity: warning
           annotations:
             summary: Less than a quarter of a volume is free.
+            runbook: docs/operate/runbooks.md#a-volume-fills-up
             description: >-
               The volume of {{ $labels.pod }} has {{ $value | humanizePercentage }} left. Volumes
               are alike, so the others fill up too. Enlarge all of them while the replicas run;
@@ -131,6 +142,7 @@ spec:
             severity: warning
           annotations:
             summary: The sealing provider has not answered a replica for three hours.
+            runbook: docs/operate/runbooks.md#auto-unseal-is-at-risk
             description: >-
               {{ $labels.pod }} asks every hour. While that fails, a cluster that loses every
               process needs its owners. `witan status` and the log say why.
@@ -142,6 +154,7 @@ spec:
             severity: warning
           annotations:
             summary: A token for the sealing provider ends within a week.
+            runbook: docs/operate/runbooks.md#auto-unseal-is-at-risk
             description: >-
               {{ $labels.pod }} cannot renew it and has {{ $value | humanizeDuration }} left. Put a
               new token into its file.
@@ -152,6 +165,7 @@ spec:
             severity: critical
           annotations:
             summary: A replica confirms nothing, because its volume is full.
+            runbook: docs/operate/runbooks.md#a-volume-fills-up
             description: >-
               {{ $labels.pod }} goes on by itself once its volume has room. Enlarge it, and do not
               restart the replica. Where a majority waits, the cluster takes no changes and issues
@@ -163,6 +177,7 @@ spec:
             severity: warning
           annotations:
             summary: A resource is at 80% of its limit.
+            runbook: docs/operate/runbooks.md#a-limit-is-near
             description: >-
               {{ $labels.resource }} is at {{ $value | humanizePercentage }} on {{ $labels.pod }}.
               `witan doctor` says how to make room.
@@ -173,6 +188,7 @@ spec:
             severity: critical
           annotations:
             summary: A resource is at 95% of its limit.
+            runbook: docs/operate/runbooks.md#a-limit-is-near
             description: >-
               {{ $labels.resource }} is at {{ $value | humanizePercentage }} on {{ $labels.pod }}.
               Requests that need more are about to be refused. `witan doctor` says how to make room.

@@ -41,7 +41,7 @@ interface Rules {
         readonly alert: string;
         readonly expr: string;
         readonly labels: { readonly severity: string };
-        readonly annotations: { readonly summary: string; readonly description: string };
+        readonly annotations: Readonly<Record<'summary' | 'description' | 'runbook', string>>;
       }[];
     }[];
   };
@@ -75,6 +75,13 @@ describe('alerts', () => {
     expect(rows).toEqual(
       alerts.map(({ alert, labels, annotations }) => [alert, labels.severity, annotations.summary]),
     );
+  });
+
+  it.each(alerts)('$alert links to a runbook that names it', ({ alert, annotations }) => {
+    const [path = '', anchor] = annotations.runbook.split('#');
+    const headings = read(path).match(/(?<=^## ).*/gm) ?? [];
+    expect(headings.map((one) => one.toLowerCase().replaceAll(' ', '-'))).toContain(anchor);
+    expect(read(path)).toContain(alert);
   });
 
   it('say what to do, once each', () => {
