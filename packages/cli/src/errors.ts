@@ -68,6 +68,8 @@ const USAGE_ERRORS = {
   CLI_FILE_UNREADABLE: 'cannot read the file; check its path, permissions, size and content',
   CLI_FLOOR_UNKNOWN:
     'this machine has no floor for the cluster, so it cannot detect a rollback; run the command where the cluster was verified before, or pass --no-floor',
+  CLI_GUEST_CONFIG_INVALID:
+    'a guest cannot start or pull images with this cdh.toml; correct it, or replace it with the options in docs/install/network.md',
   CLI_GUEST_NOT_MEASURED:
     'the reference values do not cover this pod; change the pod, or measure its guest with witan evidence reference-values --into FILE',
   CLI_GUEST_WITHOUT_GPU_EVIDENCE:

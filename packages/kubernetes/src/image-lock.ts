@@ -98,6 +98,7 @@ function readImage(image: Located<Fields>): LockedImage {
     volumes: texts('volumes'),
     user: user && readUser(asFields(user)),
     bytes: bytes && asCount(bytes),
+    ...(field(image, 'warnings') && { warnings: texts('warnings') }),
   };
 }
 

@@ -38,6 +38,7 @@ export * from './limits.ts';
 export { describeLostWrites, lostWritesOf } from './inject/volumes/lost-writes.ts';
 export {
   HYPERVISOR_ANNOTATION,
+  limitsFor,
   machineSize,
   machineSizes,
   MIB,
@@ -54,6 +55,8 @@ export {
   coordinatorDemand,
   RUNTIME_CLASSES,
 } from './install/stateful-set.ts';
+export * from './objects/network.ts';
+export { quotePod } from './install/quote-pod.ts';
 export { objectsOf } from './objects/objects.ts';
 export { readSources, type DeploymentFile, type Source } from './yaml/source.ts';
 export { isPinned } from './policy.ts';

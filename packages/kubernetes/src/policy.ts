@@ -9,6 +9,7 @@ import { KubernetesError } from './errors.ts';
 import { asFields, asText, field, invalid, optionalList, requiredField } from './fields.ts';
 import type { Fields, Located } from './fields.ts';
 import { isOwnContainer } from './inject/index.ts';
+import type { NetworkSettings } from './objects/network.ts';
 
 /** Pod fields that control scheduling and do not affect what runs. */
 const POD_FIELDS_IGNORED: ReadonlySet<string> = new Set([
@@ -46,6 +47,8 @@ export interface PolicySubject {
   readonly namespace: string;
   readonly kind: string;
   readonly name: string;
+  /** For Coordinators: a backup includes this document, but not `cdh.toml`. */
+  readonly network?: NetworkSettings;
 }
 
 /** The policy of a pod as it will run, so with the initializer in it. */

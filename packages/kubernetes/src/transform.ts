@@ -282,7 +282,8 @@ function prepare(
 function checkedPolicy(draft: PodDraft, changing: ReadonlySet<string>): string {
   const { spec, measured } = draft;
   const pod = agentPolicyOf(draft, changing);
-  requireConditions({ pod, settings: { ...measured }, spec: spec.value }, spec.path);
+  const texts = new Map(Object.entries(draft.guestFiles));
+  requireConditions({ pod, texts, settings: { ...measured }, spec: spec.value }, spec.path);
   return policyRego(pod, spec.path);
 }
 

@@ -118,7 +118,16 @@ const CASES: readonly (readonly [string, InstallSettings])[] = [
   ['tdx', { ...SETTINGS, ...REAL, tee: 'tdx', storageClass: undefined }],
   ['simulated', { ...SETTINGS, credentialFile: SERVICE_ACCOUNT_TOKEN }],
   ['snp', { ...SETTINGS, ...REAL, tee: 'snp', credentialFile: '/run/witan/token' }],
-  ['snp', { ...SETTINGS, ...REAL, tee: 'snp', keyBroker: true }],
+  [
+    'snp',
+    {
+      ...SETTINGS,
+      ...REAL,
+      tee: 'snp',
+      keyBroker: true,
+      network: { proxy: 'http://proxy:3128', endorsementsOffline: true },
+    },
+  ],
   ['tdx', { ...SETTINGS, ...REAL, tee: 'tdx', allowOldTdxKernel: true, placement: PLACEMENT }],
   ['az-snp', { ...SETTINGS, ...REAL, tee: 'az-snp', backups: { image: IMAGE, coordinators: [] } }],
 ];

@@ -17,6 +17,8 @@ export interface ImageConfiguration {
   readonly volumes: readonly string[];
   /** Lower bound of the image's size in a guest, if known. Policies do not use it. */
   readonly bytes?: number | undefined;
+  /** How a guest unpacks it differently from containerd, if that is known. */
+  readonly warnings?: readonly string[] | undefined;
 }
 
 /** Numeric ids, because a guest that pulls the image itself receives no names. */

@@ -18,6 +18,7 @@ const ERRORS = {
   IMAGE_TOO_LARGE: 'a part of the image exceeds its size limit; make the image smaller',
   IMAGE_TYPE_UNKNOWN: 'the image type is not supported; use an image for linux/amd64',
   IMAGE_MALFORMED: 'a part of the image is malformed; build and push the image again',
+  IMAGE_UNUSABLE_IN_GUEST: 'a confidential guest cannot pull this image; change the image',
   IMAGE_USER_UNKNOWN:
     "the image's USER is not in its /etc/passwd; correct USER in the image, or set runAsUser in the pod",
 } as const;

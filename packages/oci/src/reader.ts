@@ -9,6 +9,7 @@ import { ImageCache } from './layers/cache.ts';
 import { checked, limited } from './checked.ts';
 import type { ImageConfiguration, ReadImage } from './configuration.ts';
 import { ImageError } from './errors.ts';
+import { checkForGuest, type ImageStructure } from './guest.ts';
 import { readUserFiles, type UserFiles } from './layers/image-files.ts';
 import { malformed } from './json.ts';
 import { readLayer, type LayerFacts } from './layers/layer.ts';
@@ -19,6 +20,7 @@ import {
   parseConfiguration,
   parseManifest,
   type Descriptor,
+  type IndexEntry,
   type Manifest,
 } from './manifest.ts';
 import { createQueue } from './queue.ts';
@@ -42,6 +44,11 @@ export interface ImageReader {
   readonly read: ReadImage;
   /** Compressed size of the layers of an image that `read` has returned. */
   readonly sizeOf: (reference: string) => number | undefined;
+  /**
+   * For an image that `read` has returned: warnings if a guest unpacks it differently.
+   * @throws ImageError if a guest cannot pull it
+   */
+  readonly checkForGuest: (reference: string) => readonly string[];
   /**
    * Resolves a tag to its current digest: `name:tag` becomes `name:tag@sha256:…`. A reference with
    * a digest is unchanged.
@@ -70,9 +77,15 @@ export function createImageReader(options: ImageReaderOptions): ImageReader {
         throw error instanceof ImageError ? error.of(reference) : error;
       }
     });
+  const structureOf = (reference: string): ImageStructure | undefined =>
+    images.structures.get(parseReference(reference).digest ?? '');
   return {
     read: (reference, runAsUser) => about(reference, (image) => images.read(image, runAsUser)),
-    sizeOf: (reference) => images.sizes.get(parseReference(reference).digest ?? ''),
+    sizeOf: (reference) => structureOf(reference)?.layers.reduce((sum, { size }) => sum + size, 0),
+    checkForGuest: (reference) => {
+      const structure = structureOf(reference);
+      return structure === undefined ? [] : checkForGuest(reference, structure);
+    },
     resolve: (reference) =>
       about(reference, async (image) =>
         image.digest === undefined ? `${reference}@${await images.digestOfTag(image)}` : reference,
@@ -81,8 +94,8 @@ export function createImageReader(options: ImageReaderOptions): ImageReader {
 }
 
 class Images {
-  /** Bytes of all layers, by the digest in the image's reference. */
-  readonly sizes: Map<string, number> = new Map();
+  /** By the digest in the image's reference. */
+  readonly structures: Map<string, ImageStructure> = new Map();
   readonly #sources: readonly ImageSource[];
   readonly #cache: ImageCache;
   /** Images share layers, and may be read at the same time. */
@@ -103,11 +116,8 @@ class Images {
         found: 'none',
       });
     }
-    const { configuration, layers } = await this.#manifest(image, digest);
-    this.sizes.set(
-      digest,
-      layers.reduce((sum, { size }) => sum + size, 0),
-    );
+    const { configuration, layers, indexes } = await this.#manifest(image, digest);
+    this.structures.set(digest, { layers, indexes });
     const what = `configuration ${configuration.digest}`;
     const document = await this.#document(image, 'blobs', what, configuration.digest);
     const { user, environment, volumes, ...raw } = parseConfiguration(what, document);
@@ -139,13 +149,15 @@ class Images {
   async #manifest(
     image: ImageReference,
     start: string,
-  ): Promise<Extract<Manifest, { kind: 'image' }>> {
+  ): Promise<Extract<Manifest, { kind: 'image' }> & ImageStructure> {
+    const indexes: (readonly IndexEntry[])[] = [];
     let digest = start;
     for (let depth = 0; depth <= INDEX_DEPTH_MAX; depth += 1) {
       const what = `manifest ${digest}`;
       const document = await this.#document(image, 'manifests', what, digest);
       const manifest = parseManifest(what, document);
-      if (manifest.kind === 'image') return manifest;
+      if (manifest.kind === 'image') return { ...manifest, indexes };
+      indexes.push(manifest.entries);
       ({ digest } = chooseEntry(what, manifest.entries));
     }
     throw malformed(`manifest ${start}`, `at most ${INDEX_DEPTH_MAX} indexes`, 'more');

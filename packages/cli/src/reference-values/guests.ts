@@ -6,6 +6,7 @@ import { isObject } from '@witan/core';
 import { machineSizes, type PodDemand, type Sizing } from '@witan/kubernetes';
 import { CliError, invalidValues } from '../errors.ts';
 import { parseRecord, recordBytes, type LaunchRecord } from '../kata/launch-record.ts';
+import { isGpuClass } from './runtime-class.ts';
 import { checkedTemplate } from './values-template.ts';
 
 type Values = Readonly<Record<string, unknown>>;
@@ -80,6 +81,29 @@ function parseGuest(value: unknown, path: string): MeasuredGuest {
 /** The files that signers need to see that these guests are closed. */
 export function launchRecordFiles(guests: readonly MeasuredGuest[] = []): readonly Uint8Array[] {
   return guests.flatMap(({ launchRecord }) => (launchRecord ? [recordBytes(launchRecord)] : []));
+}
+
+/** NVRC is the init of Kata's GPU images, and the agent that of its initrds, which have no root. */
+export function hasSystemd(
+  runtimeClass: string,
+  guest?: Pick<MeasuredGuest, 'commandLine'>,
+): boolean {
+  if (isGpuClass(runtimeClass)) return false;
+  const line = ` ${guest?.commandLine ?? 'root='}`;
+  return line.includes(' root=') && !line.includes(' nvrc.');
+}
+
+/**
+ * systemd gives /run a fifth of the memory. Kata's confidential image raises that to half, but
+ * runtime-rs boots the base image, and adds the guest components as an extension.
+ */
+export function hasSmallRun(
+  runtimeClass: string,
+  guest?: Pick<MeasuredGuest, 'commandLine'>,
+): boolean {
+  const isBaseImage =
+    guest?.commandLine.includes('kata.extension.coco.') ?? runtimeClass.includes('-runtime-rs');
+  return isBaseImage && hasSystemd(runtimeClass, guest);
 }
 
 /** Reference values that accept a machine of every measured size. */

@@ -1,8 +1,9 @@
 /** The file of reference values that `install` writes and `generate` reads. */
 import type { EvidenceKind, GpuReferenceValues, ReferenceValues } from '@witan/attestation';
 import { isAddress } from '@witan/client';
-import { isObject, JsonField } from '@witan/core';
+import { fieldsOf, isObject, JsonField } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
+import type { NetworkSettings } from '@witan/kubernetes';
 import type { ContainerRuntime } from '@witan/kubernetes/settings';
 import { readFirstOwners, type FirstOwnersJson } from '@witan/manifest';
 import { CliError, invalidValues } from '../errors.ts';
@@ -10,6 +11,7 @@ import { readText } from '../files.ts';
 import { containerRuntimeIn } from './container-runtime.ts';
 import { isKeyBrokerEndpoint } from './key-broker.ts';
 import { parseGuests, valuesOfAnySize, type MeasuredGuest } from './guests.ts';
+import { networkIn } from './network.ts';
 import { parsePeerPods } from './peer-pods.ts';
 import { checked, checkedTemplate, configurationFields } from './values-template.ts';
 
@@ -37,6 +39,9 @@ export interface ReferenceValuesFile {
   readonly firstOwners?: FirstOwnersJson;
   /** From `witan install --container-runtime`. */
   readonly containerRuntime?: ContainerRuntime;
+  /** From `witan install --registry`. */
+  readonly registry?: string;
+  readonly network?: NetworkSettings | undefined;
   /** Present if `witan install` wrote the file. */
   readonly isInstalled?: true;
 }
@@ -115,10 +120,20 @@ export function parseReferenceValuesFile(text: string): ReferenceValuesFile {
     ...(simulated === undefined ? {} : { simulated: simulatedIn(simulated) }),
     ...keyBrokerIn(document['keyBrokerEndpoint']),
     ...firstOwnersIn(document['firstOwners']),
-    ...(document['installation'] !== undefined && {
-      isInstalled: true,
-      containerRuntime: containerRuntimeIn(document['installation']),
-    }),
+    ...installationIn(document['installation']),
+  };
+}
+
+/** The options of `witan install` that pods inherit. */
+function installationIn(value: unknown): Partial<ReferenceValuesFile> {
+  if (value === undefined) return {};
+  const { registry = '', network } = fieldsOf(value);
+  if (!isText(registry)) throw invalidValues('installation.registry', 'a string', kindOf(registry));
+  return {
+    isInstalled: true,
+    containerRuntime: containerRuntimeIn(value),
+    ...(registry !== '' && { registry }),
+    network: networkIn(network),
   };
 }
 

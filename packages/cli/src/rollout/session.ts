@@ -20,8 +20,6 @@ export interface Session extends Owners {
   /** A file with the manifest that the change builds on, if there is one. */
   readonly keep: string | undefined;
   readonly version: KubernetesVersion | undefined;
-  /** The registry from which the Coordinators of a context were installed, or empty. */
-  readonly registry: string;
 }
 
 /** Files with the keys of owners. */

@@ -26,6 +26,29 @@ export function brokerValueWarnings(
   });
 }
 
+/**
+ * A guest reads its login once, and asks the registry at every start of a container.
+ *
+ * @param stored the names of the secrets that have had a value before
+ */
+export function replacedLoginWarnings(
+  { workloads }: Pick<ValidatedManifest, 'workloads'>,
+  values: Values,
+  stored: readonly string[],
+): readonly string[] {
+  return stored.flatMap((name) => {
+    const value = values.get(name);
+    if (value === undefined || credentialsProblem(value) !== undefined) return [];
+    const users = [...workloads].filter(([, one]) => one.brokerSecrets?.includes(name));
+    if (users.length === 0) return [];
+    const names = users.map(([user]) => user).join(', ');
+    return (
+      `Warning: running pods keep the previous login of ${name}, and need it to restart a ` +
+      `container. Before it expires, replace the pods of ${names}.\n`
+    );
+  });
+}
+
 /** Follows the parser of image-rs, which ignores every field but `auths` and `auth`. */
 function credentialsProblem(value: Uint8Array): string | undefined {
   const file = orUndefined((): unknown => JSON.parse(fromUtf8(value)));

@@ -2,8 +2,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { CONFIG_FIELDS, type ReferenceValues } from '@witan/attestation';
 import { developmentRootsOf } from '@witan/evidence';
-import { keyBrokerEndpointOf } from '@witan/kubernetes';
+import { changesPulls, keyBrokerEndpointOf } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
+import { measurementsOf } from '../kata/launch-record.ts';
+import { hasSmallRun, valuesOfAnySize, type MeasuredGuest } from '../reference-values/guests.ts';
 import type { ReferenceValuesFile } from '../reference-values/reference-values-file.ts';
 import { checkedTemplate } from '../reference-values/values-template.ts';
 import type { Named } from './published.ts';
@@ -30,10 +32,26 @@ export function unapprovedField(
     'guest images': values.workloads.every(({ fields }) =>
       guestsOf(checkedTemplate(fields, 'workload')).every((guest) => guests.has(guest)),
     ),
+    'command lines': (values.guests ?? []).every(hasTrueCommandLine),
     simulated: values.simulated === undefined || developmentRootsOf(coordinators).length > 0,
     keyBrokerEndpoint: (values.keyBrokerEndpoint ?? broker) === broker,
+    // These can intercept every pod's pulls, and override its kernel command line.
+    network: !changesPulls(values.network),
   };
   return Object.entries(checks).find(([, isApproved]) => !isApproved)?.[0];
+}
+
+/** `generate` copies the line's key broker and image settings into `cdh.toml`. */
+function hasTrueCommandLine(guest: MeasuredGuest): boolean {
+  const { commandLine, launchRecord } = guest;
+  if (launchRecord === undefined)
+    return !hasSmallRun(guest.runtimeClass, guest) && !/agent\.(?:aa_kbc|image_)/.test(commandLine);
+  const { measurement, rtmr2 } = valuesOfAnySize(guest);
+  const recomputed = new Set<unknown>(measurementsOf(launchRecord));
+  return (
+    commandLine === launchRecord.commandLine &&
+    [measurement ?? rtmr2].flat().every((digest) => recomputed.has(digest))
+  );
 }
 
 /** One text for each size of machine that an entry accepts, without what is specific to a pod. */

@@ -246,11 +246,15 @@ describe('install --settings', () => {
       const from = await desk.write('guest.json', { coordinators: [GUEST] });
       const given =
         settings === undefined ? [] : ['--settings', await desk.write('settings.json', settings)];
-      return await install('--tee', 'snp', '--reference-values-from', from, ...given, ...more);
+      const hardware = ['--tee=snp', '--registry=registry.example.com'];
+      return await install(...hardware, '--reference-values-from', from, ...given, ...more);
     };
 
     it('measures aa.toml and cdh.toml, and keeps them in upgrades', async () => {
-      const texts = { 'aa.toml': aa('https://kbs.example.com'), 'cdh.toml': 'socket = "a"\n' };
+      const texts = {
+        'aa.toml': aa('https://kbs.example.com'),
+        'cdh.toml': 'kbc.name = "cc_kbc"\n',
+      };
       const first = await onHardware({ sealing: attested, ...texts });
       const next = await onHardware(undefined, '--replicas', '5', '--upgrade-from', values);
       for (const { stdout, stderr } of [first, next]) {

@@ -218,3 +218,29 @@ describe("the further groups of an image's user", () => {
     );
   });
 });
+
+describe('an image that a guest treats differently', () => {
+  const withLayers = (fills: readonly number[], size = 100): typeof WEB =>
+    makeImage({ config: { Cmd: ['/a'] }, layers: fills.map((one) => Buffer.alloc(size, one)) });
+
+  it.each([
+    [`by the digest ${NEXT.digest}`, 0, makeIndex({ 'linux/amd64/v3': WEB, 'linux/amd64': NEXT })],
+    ['repeated layer', 0, withLayers([1, 2, 1])],
+    ['an index in an index', 1, makeIndex({ 'linux/amd64': INDEX })],
+    ['at most 104 layers', 1, withLayers(Array.from({ length: 105 }, (_, at) => at))],
+    ['', 0, makeIndex({ 'linux/amd64': withLayers([1, 1, 2]), 'linux/amd64/v3': WEB })],
+    ['', 0, withLayers([1, 2, 1], 32)],
+  ])('is reported as %j with exit code %i', async (text, code, image) => {
+    using registry = await tagRegistry({ 'app:1': image });
+    fixture.env['WITAN_IMAGE_OFFLINE'] = 'false';
+    const files = await input(`${registry.host}/app:1`);
+    await fixture.run(...files);
+    // This run uses the lock file.
+    const said = await fixture.run(...files);
+    expect(said.stderr.includes('IMAGE_UNUSABLE_IN_GUEST')).toBe(code !== 0);
+    const found = /by the digest \S+$|repeated layer|an index in an index|at most 104 layers/m.exec(
+      said.stderr,
+    );
+    expect([said.code, found?.[0] ?? '']).toEqual([code, text]);
+  });
+});

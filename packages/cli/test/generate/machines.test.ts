@@ -1,4 +1,6 @@
 /** `witan generate`: the size of each pod's machine, and the digests for that size. */
+import { gzipSync } from 'node:zlib';
+import { INITDATA_ANNOTATION, writeInitdata } from '@witan/manifest';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Desk, type Said } from '../support/desk.ts';
 import { digestOf, IMAGE, KataFixture, SNP_RS, TCB } from '../support/kata-fixture.ts';
@@ -155,16 +157,34 @@ describe('a pod’s memory', () => {
   it.each<[Pod, string]>([
     [
       { limits, imageMiB: 600 },
-      '1344 MiB, half of it for images, and its images need at least 750',
+      '1344 MiB, at most 626 for images, and its images need at least 756',
     ],
     [{ limits, spec: { volumes } }, 'up to 1216 MiB of memory volumes; raise its memory limit'],
-    [{ limits: [{ cpu: 1 }] }, 'at least 151 MiB; set a memory limit'],
+    [{ limits: [{ cpu: 1 }] }, 'at least 157 MiB; set a memory limit'],
   ])('gets a warning for %j', async (pod, warning) => {
     expect((await generate(pod)).stderr).toContain(warning);
   });
 
+  it('holds images outside the small /run of runtime-rs', async () => {
+    const isMoved = async (pod: Pod): Promise<boolean> => {
+      expect((await generate(pod)).code).toBe(0);
+      return (await desk.read('made/initdata/app.toml')).includes('work_dir = "/dev/shm/');
+    };
+    expect([await isMoved({}), await isMoved({ runtimeClassName: GO })]).toEqual([true, false]);
+  });
+
+  it('follows the pod’s own cdh.toml, which has to be usable', async () => {
+    const withOwn = async (text: string): Promise<string> => {
+      const packed = gzipSync(writeInitdata({ 'cdh.toml': text })).toString('base64');
+      const annotations = { [INITDATA_ANNOTATION]: packed };
+      return (await generate({ limits, imageMiB: 100, annotations })).stderr;
+    };
+    expect(await withOwn('kbc.name = "cc_kbc"\n')).toContain('at most 250 for images');
+    expect(await withOwn('[image]\n')).toContain('CLI_GUEST_CONFIG_INVALID');
+  });
+
   it('gets none if everything fits', async () => {
-    const { code, stderr } = await generate({ limits, imageMiB: 500 });
+    const { code, stderr } = await generate({ limits, imageMiB: 450 });
     expect([code, stderr.includes('MiB')]).toEqual([0, false]);
   });
 });

@@ -112,6 +112,9 @@ it('writes the same objects, but only of a verified cluster or on request', asyn
     '--replicas',
     '5',
     '--key-broker',
+    '--proxy=http://proxy:3128',
+    '--registry-mirror=docker.io=https://hub.example.com',
+    '--endorsements-offline',
   );
   expect((await extract()).stderr).toContain('CLI_CLUSTER_UNKNOWN');
   const said = await extract('--unverified');
@@ -145,7 +148,10 @@ it('reinstalls Coordinators on Azure whose workloads are all on bare metal', asy
 });
 
 it('asks for the settings that a backup leaves out', async () => {
-  const settings = ['--settings', await desk.write('settings.json', { 'cdh.toml': 'a = "b"\n' })];
+  const settings = [
+    '--settings',
+    await desk.write('settings.json', { 'cdh.toml': 'kbc.name = "cc_kbc"\n' }),
+  ];
   const yaml = await installAndSave(...settings);
   expect((await extract('--unverified')).stderr).toMatch(/CLI_BACKUP_NO_INSTALLATION.*cdh\.toml/);
   expect((await extract('--unverified', ...settings)).code).toBe(0);

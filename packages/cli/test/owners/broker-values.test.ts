@@ -2,7 +2,7 @@
 import { utf8 } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { expect, it } from 'vitest';
-import { brokerValueWarnings } from '../../src/secrets/broker-values.ts';
+import { brokerValueWarnings, replacedLoginWarnings } from '../../src/secrets/broker-values.ts';
 
 const NAME = 'default/registry/login';
 const MANIFEST = {
@@ -19,6 +19,13 @@ it('accepts credentials, image keys, and any secret that the broker does not rel
   expect(warningOf(`${config({ auth, email: '' })}\n`)).toBe('');
   expect(warningOf('k'.repeat(32))).toBe('');
   expect(warningOf('hunter2', 'api-key')).toBe('');
+});
+
+it('names the workloads whose pods keep a replaced login', () => {
+  const replaced = (value: string, stored: readonly string[]): string =>
+    replacedLoginWarnings(MANIFEST, new Map([[NAME, utf8(value)]]), stored).join('');
+  expect(replaced(config({ auth }), [NAME])).toContain('replace the pods of web.');
+  expect([replaced(config({ auth }), []), replaced('k'.repeat(32), [NAME])]).toEqual(['', '']);
 });
 
 it.each([

@@ -7,6 +7,8 @@ import type { ContainerPolicy, MountPolicy, PodPolicy } from '../policy/document
 
 /** The parts of a workload's initdata. Only `pod` is known to be well formed. */
 export interface Guest {
+  /** Other entries of the initdata, such as `cdh.toml`. */
+  readonly texts?: ReadonlyMap<string, string>;
   readonly pod: PodPolicy;
   /** The initializer's settings. */
   readonly settings: Fields;

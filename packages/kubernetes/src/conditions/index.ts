@@ -10,6 +10,7 @@ import type { Guest, Problems } from './condition.ts';
 import { boundFileProblems, placeholderProblems } from './launcher.ts';
 import { meshProblems } from './mesh.ts';
 import { mountOrderProblems } from './mount-order.ts';
+import { movedImageProblems } from './moved-images.ts';
 import { ownContainerProblems } from './own-containers.ts';
 import { startGateProblems } from './start-gate.ts';
 import { contentProblems, encryptedVolumeProblems } from './volumes.ts';
@@ -30,7 +31,11 @@ export interface UnmetConditions {
 /** Checks a workload whose policy has the current rules. */
 export function unmetConditions(guest: Guest): UnmetConditions {
   return {
-    ownContainers: [...ownContainerProblems(guest.pod), ...boundFileProblems(guest)],
+    ownContainers: [
+      ...ownContainerProblems(guest.pod),
+      ...boundFileProblems(guest),
+      ...movedImageProblems(guest),
+    ],
     startGate: startGateProblems(guest),
     mountOrder: mountOrderProblems(guest.pod),
     mesh: meshProblems(guest),

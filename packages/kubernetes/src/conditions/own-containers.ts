@@ -116,7 +116,12 @@ const COORDINATOR: Role = {
   command: ownImage('coordinator').entrypoint,
   variables: [
     [...PATH, INITDATA],
-    [OLD_TDX_KERNEL, /^WITAN_(?:LISTEN|OPERATORS|KEY_BROKER|PEERS|STOP_WAIT|DATA)=/],
+    [
+      OLD_TDX_KERNEL,
+      /^WITAN_(?:LISTEN|OPERATORS|KEY_BROKER|PEERS|STOP_WAIT|DATA)=/,
+      // Endorsements are verified, wherever they come from.
+      /^(?:WITAN_ENDORSEMENTS_(?:MIRROR|OFFLINE|PROXY)|NO_PROXY)=/,
+    ],
   ],
   fromHost: ['WITAN_SLOT'],
   mayMount: (path, mount) =>

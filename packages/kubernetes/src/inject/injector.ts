@@ -5,6 +5,7 @@ import type { FindClaim } from '../objects/claims.ts';
 import { KubernetesError } from '../errors.ts';
 import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
 import type { CoordinatorSettings } from '../initdata.ts';
+import type { NetworkSettings } from '../objects/network.ts';
 import type { ConfidentialPod } from '../objects/pods.ts';
 import type { FindContents, HeldKeys } from '../policy/contents.ts';
 import type { FindPort } from '../service-links.ts';
@@ -81,6 +82,10 @@ export interface InjectionSettings {
   readonly keyBroker?: string | undefined;
   /** The guests' kernel command lines by runtime class, as far as they are known. */
   readonly commandLines?: ReadonlyMap<string, string> | undefined;
+  /** Those of these classes whose /run is too small for images. */
+  readonly smallRunClasses?: readonly string[] | undefined;
+  /** Those of the installation. */
+  readonly network?: NetworkSettings | undefined;
   /** Puts every confidential pod in the service mesh, unless it opts out. */
   readonly mesh?: boolean;
   /** Held Secrets that are not in the files. */

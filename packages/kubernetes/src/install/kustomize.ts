@@ -15,6 +15,7 @@ import {
   CONTAINER,
   credentials,
   dataClaims,
+  networkVariables,
   riskVariables,
   statefulSet,
   unmeasuredStatefulSet,
@@ -32,6 +33,7 @@ const SHARED: Omit<InstallSettings, 'name' | 'tee' | 'kubernetesMinor' | 'image'
   developmentRoots: [],
   peers: [],
   sealing: undefined,
+  network: undefined,
   simulatedFiles: {},
 };
 
@@ -86,7 +88,11 @@ export function ownFiles(settings: InstallSettings): Files {
   const isSimulated = tee === 'simulated';
   const { volumes, volumeMounts } = credentials(settings);
   const isGiven = volumes.length > 0;
-  const env = [...riskVariables(settings), ...keyBrokerVariables(settings)];
+  const env = [
+    ...riskVariables(settings),
+    ...keyBrokerVariables(settings),
+    ...networkVariables(settings),
+  ];
   const added = {
     ...(isSimulated && { 'secret.yaml': toYaml(simulatedSecret(settings)) }),
     ...(settings.backups && { 'backups.yaml': documents(backupObjects(settings, hostData)) }),

@@ -2,6 +2,7 @@
 import type { FirstOwnersJson } from '@witan/manifest';
 import type { ContainerRuntime } from '../container-runtimes.ts';
 import type { Fields } from '../fields.ts';
+import type { NetworkSettings } from '../objects/network.ts';
 
 export { CONTAINER_RUNTIMES, type ContainerRuntime } from '../container-runtimes.ts';
 
@@ -72,6 +73,9 @@ export interface InstallSettings {
   readonly floorKeeper?: Fields | undefined;
   /** `aa.toml` and `cdh.toml` for the guest components, by name; measured with the initdata. */
   readonly guestTexts?: Readonly<Record<string, string>>;
+  readonly network?: NetworkSettings | undefined;
+  /** The kernel command line of the Coordinators' guest, if it is known. */
+  readonly commandLine?: string | undefined;
   /** Whether the Coordinators serve the key broker. */
   readonly keyBroker?: boolean;
   /** Lets Coordinators start on a TDX kernel that cannot verify the initdata. */

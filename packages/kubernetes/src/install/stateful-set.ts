@@ -5,6 +5,7 @@
 import { posix } from 'node:path';
 import { INITDATA_ANNOTATION, hostDataOf, initdataAnnotation, podInitdata } from '../initdata.ts';
 import type { Fields } from '../fields.ts';
+import { kernelParameters, pullTexts } from '../objects/image-pull.ts';
 import { podDemand, type PodDemand } from '../objects/machine-size.ts';
 import {
   checkUserDataSize,
@@ -142,9 +143,15 @@ export function annotationsOf(annotation: string): Fields {
 
 function initdataOf(settings: InstallSettings, spec: Fields): Uint8Array {
   const { name, namespace, tee, developmentRoots, peers, sealing, floorKeeper } = settings;
-  const policy = policyDocument({ workload: name, namespace, kind: 'StatefulSet', name }, spec);
+  const { network, guestTexts, commandLine = '' } = settings;
+  const subject = { workload: name, namespace, kind: 'StatefulSet', name };
+  const policy = policyDocument({ ...subject, ...(network && { network }) }, spec);
   const agentPolicy = tee === 'simulated' ? undefined : coordinatorPolicy(settings, spec);
-  const others = { ...(isOnAzure(tee) && PEER_POD_TEXTS), ...settings.guestTexts };
+  const others = {
+    ...(isOnAzure(tee) && PEER_POD_TEXTS),
+    ...guestTexts,
+    ...pullTexts(network ?? {}, kernelParameters(commandLine), guestTexts?.['cdh.toml']),
+  };
   return podInitdata(
     { policy, agentPolicy, others },
     {
@@ -273,6 +280,18 @@ export function riskVariables({
   return allowOldTdxKernel === true ? [{ name: 'WITAN_ALLOW_OLD_TDX_KERNEL', value: 'true' }] : [];
 }
 
+/** Where the Coordinators get endorsements. The guest policy lets the host add no variable. */
+export function networkVariables({
+  network = {},
+}: Pick<InstallSettings, 'network'>): readonly Fields[] {
+  return Object.entries({
+    WITAN_ENDORSEMENTS_MIRROR: network.endorsementsMirror?.join(','),
+    WITAN_ENDORSEMENTS_OFFLINE: network.endorsementsOffline && 'true',
+    WITAN_ENDORSEMENTS_PROXY: network.proxy,
+    NO_PROXY: network.proxyExcept,
+  }).flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]));
+}
+
 /** Spreads replicas across hosts if that helps; a laptop may have only one schedulable node. */
 function spreads(settings: Described): readonly Fields[] {
   const spread = (topologyKey: string, whenUnsatisfiable: string): Fields => ({
@@ -309,6 +328,7 @@ function container(settings: Described): Fields {
     env: [
       ...riskVariables(settings),
       ...keyBrokerVariables(settings),
+      ...networkVariables(settings),
       { name: 'WITAN_SLOT', valueFrom: { fieldRef: fieldRef('metadata.name') } },
       { name: 'WITAN_LISTEN', value: `0.0.0.0:${GRPC_PORT}` },
       { name: 'WITAN_OPERATORS', value: `0.0.0.0:${OPERATORS_PORT}` },

@@ -2,25 +2,32 @@
  * The table `[image]` of `cdh.toml`, with which the guest pulls images. The table replaces all
  * image settings of the kernel command line, so it has to repeat them.
  */
-import { X509Certificate } from 'node:crypto';
-import { textList } from '@witan/core';
-import { asText, invalid, type Located } from '../fields.ts';
+import { posix } from 'node:path';
+import { changesPulls, type NetworkSettings } from './network.ts';
+import { GENERATED_HEADER } from './peer-pods.ts';
 
-/** A pod's annotations for its image pulls. */
-export interface PullSettings {
+/** How one guest pulls its images. */
+export interface PullSettings extends NetworkSettings {
   /** The name of the imported secret with the registry credentials. */
-  readonly credentials: string | undefined;
-  readonly ca: Located | undefined;
-  readonly proxy: Located | undefined;
-  readonly noProxy: Located | undefined;
+  readonly credentials?: string | undefined;
+  /** Unpacks the images outside /run. */
+  readonly movesImages?: boolean | undefined;
 }
 
 /** Kernel parameters by name. */
 export type KernelParameters = ReadonlyMap<string, string>;
 
-const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
-const PROXY = /^https?:\/\/[\w.:[\]-]+\/?$/;
-const PROXY_EXCEPTION = /^[\w.:/*[\]-]+$/;
+/**
+ * The guest's /dev/shm has half of its memory, and containers get another one. /tmp is as large,
+ * but systemd deletes old files there, by a clock that the host sets. A path longer than the
+ * default would lower the limit of layers.
+ */
+const IMAGE_DIRECTORY = '/dev/shm/witan/guest-image';
+
+/** Whether a bind mount of this path of the guest can expose moved images. */
+export function reachesMovedImages(source: string): boolean {
+  return /^\/dev(?:$|\/shm(?:$|\/))/.test(posix.resolve('/', source));
+}
 
 /** As for image-rs, the last of several values counts. */
 export function kernelParameters(commandLine: string): KernelParameters {
@@ -28,29 +35,55 @@ export function kernelParameters(commandLine: string): KernelParameters {
   return new Map([...pairs].map(([, name = '', value = '']) => [name, value]));
 }
 
-/**
- * @returns the empty string if the pod changes nothing, so that the command line applies
- * @throws KubernetesError KUBERNETES_FIELD_INVALID
- */
+/** @returns the empty string if the settings change nothing, so that the command line applies */
 export function imageTable(settings: PullSettings, kernel: KernelParameters): string {
-  const { credentials, ca, proxy, noProxy } = settings;
-  if ((credentials ?? ca ?? proxy ?? noProxy) === undefined) return '';
+  const { credentials, registryCa, registryMirror, proxy, proxyExcept } = settings;
+  const directory = settings.movesImages === true ? IMAGE_DIRECTORY : undefined;
+  if ((credentials ?? directory) === undefined && !changesPulls(settings)) return '';
   const verifiesSignatures = kernel.get('agent.enable_signature_verification') === 'true';
-  const url = proxy && readProxy(proxy);
   const image = tomlTable('image', {
     authenticated_registry_credentials_uri:
       credentials === undefined ? kernel.get('agent.image_registry_auth') : `kbs:///${credentials}`,
     image_security_policy_uri: verifiesSignatures
       ? kernel.get('agent.image_policy_file')
       : undefined,
-    extra_root_certificates: ca && readCertificates(ca),
+    extra_root_certificates: registryCa,
+    work_dir: directory,
   });
   const proxies = tomlTable('image.image_pull_proxy', {
-    https_proxy: url ?? kernel.get('agent.https_proxy'),
-    http_proxy: url ?? kernel.get('agent.http_proxy'),
-    no_proxy: noProxy === undefined ? kernel.get('agent.no_proxy') : readExceptions(noProxy),
+    https_proxy: proxy ?? kernel.get('agent.https_proxy'),
+    http_proxy: proxy ?? kernel.get('agent.http_proxy'),
+    no_proxy: proxyExcept ?? kernel.get('agent.no_proxy'),
   });
-  return [image, proxies].map((table) => table && `\n${table}`).join('');
+  const tables = [image, proxies, ...mirrorTables(registryMirror ?? [])];
+  return tables.map((table) => table && `\n${table}`).join('');
+}
+
+/** A registry without a `location` is asked after its mirrors. */
+function mirrorTables(mirrors: readonly string[]): readonly string[] {
+  const pairs = mirrors.map((mirror) => mirror.split('=https://'));
+  return [...Map.groupBy(pairs, ([prefix]) => prefix)].flatMap(([prefix, same]) => [
+    tomlTable('[image.registry_config.registry]', { prefix }),
+    ...same.map(([, location]) =>
+      tomlTable('[image.registry_config.registry.mirror]', { location }),
+    ),
+  ]);
+}
+
+/**
+ * The `cdh.toml` of a guest that does not use Witan's key broker, if it needs one.
+ *
+ * @param base a file without image settings; by default, one with the guest's own key broker client
+ */
+export function pullTexts(
+  settings: PullSettings,
+  kernel: KernelParameters,
+  base?: string,
+): Readonly<Record<string, string>> {
+  const image = imageTable(settings, kernel);
+  if (image === '') return {};
+  const [name, url = ''] = (kernel.get('agent.aa_kbc_params') ?? 'offline_fs_kbc').split('::');
+  return { 'cdh.toml': (base ?? GENERATED_HEADER + tomlTable('kbc', { name, url })) + image };
 }
 
 /** Leaves out undefined values, and a table without values. */
@@ -66,30 +99,4 @@ export function tomlTable(
     return [`${key} = ${text}\n`];
   });
   return lines.length === 0 ? '' : `[${name}]\n${lines.join('')}`;
-}
-
-function readProxy(located: Located): string {
-  const text = asText(located).trim();
-  if (PROXY.test(text) && URL.canParse(text)) return text;
-  // Not quoted: it may contain a password.
-  const expected = 'a URL such as http://proxy:3128, without a password, which the host would see';
-  throw invalid({ ...located, value: 'other text' }, expected);
-}
-
-function readExceptions(located: Located): string {
-  const items = textList(asText(located));
-  if (items.every((item) => PROXY_EXCEPTION.test(item))) return items.join(',');
-  throw invalid(located, 'host names, domains or address ranges, separated by commas');
-}
-
-function readCertificates(located: Located): readonly string[] {
-  const text = asText(located);
-  try {
-    const all = (text.match(CERTIFICATES) ?? []).map((pem) => new X509Certificate(pem).toString());
-    if (all.length > 0 && text.replaceAll(CERTIFICATES, '').trim() === '') return all;
-  } catch {
-    // Reported below.
-  }
-  // Not quoted: it may be a private key.
-  throw invalid({ ...located, value: 'other text' }, 'only certificates in PEM');
 }

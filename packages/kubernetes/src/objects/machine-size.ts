@@ -67,6 +67,24 @@ export function machineSize(sizing: Sizing, limits: PodLimits): MachineSize {
   return { vcpus: vcpusWith(sizing.defaultVcpus), memoryMiB: sizing.defaultMemoryMiB + memory };
 }
 
+/** Limits that give a machine of exactly this size, if there are any. */
+export function limitsFor(
+  sizing: Sizing,
+  { vcpus, memoryMiB }: MachineSize,
+): PodLimits | undefined {
+  const above = (baseVcpus: number, baseMiB: number): PodLimits => ({
+    cpuMillis: Math.max(0, vcpus - Math.ceil(baseVcpus)) * 1000,
+    memoryBytes: Math.max(0, memoryMiB - baseMiB) * MIB,
+  });
+  return [
+    above(sizing.defaultVcpus, sizing.defaultMemoryMiB),
+    above(sizing.overheadVcpus, sizing.overheadMemoryMiB),
+  ].find((limits) => {
+    const size = machineSize(sizing, limits);
+    return size.vcpus === vcpus && size.memoryMiB === memoryMiB;
+  });
+}
+
 /** The sizes that a pod may get: one, or two where kubelets differ. The usual one is first. */
 export function machineSizes(
   sizing: Sizing,

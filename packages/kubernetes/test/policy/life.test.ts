@@ -1,11 +1,12 @@
 /** Pods live under their own policy, from the first request to the last. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { quotePod } from '../../src/index.ts';
 import { openInBoth } from '../../testing/both-engines.ts';
 import type { ImageConfigs } from '../../testing/host/types.ts';
 import { lifeOf } from '../../testing/host.ts';
-import { BOUND } from '../support/deployments.ts';
-import { coordinators, guestsOf, refusalsOf } from '../support/guest.ts';
+import { BOUND, IMAGE } from '../support/deployments.ts';
+import { coordinators, guestsIn, guestsOf, ownConfig, refusalsOf } from '../support/guest.ts';
 
 const example = (name: string): string =>
   readFileSync(new URL(`../../../../deploy/examples/${name}`, import.meta.url), 'utf8');
@@ -53,6 +54,13 @@ describe('a pod lives under its own policy', () => {
     expect(refusals.flat()).toEqual(['environment']);
   });
 
+  it('for the pod that prints a TDX quote', () => {
+    const machine = { runtimeClass: 'kata-qemu-tdx', limits: { cpuMillis: 1000, memoryBytes: 0 } };
+    const yaml = quotePod({ ...machine, name: 'quote', image: IMAGE, commandLine: '', pull: {} });
+    const guests = guestsIn(yaml, { [IMAGE]: { ...ownConfig('cli'), WorkingDir: '/home' } });
+    expect(guests.map((guest) => refusalsOf(guest))).toEqual([[]]);
+  });
+
   it.each(['snp', 'tdx'] as const)('for Coordinators on %s', (tee) => {
     const guests = coordinators({
       name: 'witan',
@@ -66,6 +74,7 @@ describe('a pod lives under its own policy', () => {
       developmentRoots: [],
       peers: [],
       sealing: undefined,
+      network: { proxy: 'http://proxy:3128', endorsementsOffline: true },
       simulatedFiles: {},
     });
     expect(guests.length).toBe(1);

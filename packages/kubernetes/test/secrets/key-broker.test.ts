@@ -3,8 +3,9 @@ import { gzipSync } from 'node:zlib';
 import { rootCertificates } from 'node:tls';
 import { readInitdata, writeInitdata } from '@witan/manifest';
 import { expect, it } from 'vitest';
-import { INITDATA_ANNOTATION, type TransformSettings } from '../../src/index.ts';
-import { pod, SETTINGS, transform } from '../support/deployments.ts';
+import { INITDATA_ANNOTATION, unmetConditions, type TransformSettings } from '../../src/index.ts';
+import { IMAGE, pod, SETTINGS, transform } from '../support/deployments.ts';
+import { guestsOf } from '../support/guest.ts';
 
 const LOGIN = { 'witan.dev/registry-credentials': 'default/registry/login' };
 const KEYS = { 'witan.dev/image-keys': 'default/image-key/a, default/image-key/b' };
@@ -92,6 +93,57 @@ it('repeats the image settings of the kernel command line, which its table repla
   expect(withLogin).toContain('credentials_uri = "kbs:///default/registry/login"');
   expect(withCa).toContain('credentials_uri = "kbs:///a/b/auth"');
   expect(withCa).toContain('[kbc]\nname = "cc_kbc"\nurl = "http://trustee:8080"\n');
+});
+
+it("combines the installation's settings with those of the pod", () => {
+  const settings = { ...BROKER, network: { registryCa: ['SITE'], proxy: 'http://site:1' } };
+  const own = { ...LOGIN, 'witan.dev/registry-ca': CA, 'witan.dev/registry-proxy': 'http://pod:1' };
+  expect(generate(annotated(own), settings).texts.get('cdh.toml')).toMatch(
+    /"SITE", "-----.*https_proxy = "http:..pod:1"/s,
+  );
+  const { yaml, texts } = generate(annotated(ownInitdata({ 'aa.toml': '[log]\n' })), settings);
+  expect(texts.get('cdh.toml')).toContain('http://site:1');
+  expect(generate(yaml, settings).yaml).toBe(yaml);
+  expect(generate(yaml).texts.has('cdh.toml')).toBe(false);
+  const kept = generate(annotated(ownInitdata({ 'cdh.toml': '[kbc]\n' })), settings);
+  expect([kept.texts.get('cdh.toml'), kept.warnings.length]).toEqual(['[kbc]\n', 1]);
+});
+
+it("leaves images on Kata's trusted storage", () => {
+  const disk =
+    '    volumeDevices: [{ name: disk, devicePath: /dev/trusted_store }]\n' +
+    '  volumes: [{ name: disk, persistentVolumeClaim: { claimName: disk } }]\n';
+  const settings = { smallRunClasses: ['kata-qemu-snp'] };
+  expect([pod(), pod(disk)].map((one) => generate(one, settings).texts.has('cdh.toml'))).toEqual([
+    true,
+    false,
+  ]);
+});
+
+it.each(['/dev', '/dev/shm/'])('keeps images out of reach of the hostPath %s', async (path) => {
+  const yaml = pod(
+    '    volumeMounts: [{ name: guest, mountPath: /guest }]\n' +
+      `  volumes: [{ name: guest, hostPath: { path: ${path} } }]\n`,
+  );
+  const settings = { smallRunClasses: ['kata-qemu-snp'] };
+  expect(generate(yaml, settings).texts.has('cdh.toml')).toBe(false);
+  const { texts } = generate(pod(), settings);
+  const guests = await guestsOf(yaml, { [IMAGE]: { Entrypoint: ['/app'] } });
+  const unmet = guests.flatMap(
+    ({ policy }) => unmetConditions({ pod: policy, texts, settings: {}, spec: {} }).ownContainers,
+  );
+  expect(unmet).toEqual([expect.stringContaining('through /guest')]);
+});
+
+it('keeps containerd from unpacking encrypted images', () => {
+  const handlerOf = (annotations: Record<string, string>, settings = BROKER): string | undefined =>
+    /runtime-handler"?: ?"?([\w-]+)/.exec(generate(annotated(annotations), settings).yaml)?.[1];
+  const key = 'io.containerd.cri.runtime-handler';
+  expect(handlerOf(KEYS)).toBe('kata-qemu-snp');
+  expect(handlerOf({ ...KEYS, [key]: 'kata-qemu-tdx' })).toBe('kata-qemu-snp');
+  expect(handlerOf({ ...KEYS, [key]: 'mine' })).toBe('mine');
+  expect(handlerOf(LOGIN)).toBeUndefined();
+  expect(handlerOf(KEYS, { ...BROKER, containerRuntime: 'cri-o' })).toBeUndefined();
 });
 
 it('removes its files with the annotation', () => {

@@ -75,7 +75,8 @@ interface Document {
   readonly spec?: { readonly template?: Document; readonly jobTemplate?: Document } & PodSpec;
 }
 
-function guestsIn(yaml: string, images: ImageConfigs): readonly Guest[] {
+/** The pods of prepared objects. */
+export function guestsIn(yaml: string, images: ImageConfigs): readonly Guest[] {
   const documents = parseAllDocuments(yaml)
     .map((tree) => tree.toJS() as Document | null)
     .filter((one) => one !== null);

@@ -7,6 +7,7 @@ import { GUEST_ENTRIES, POLICY_ENTRY, SETTINGS_ENTRY, type FirstOwnersJson } fro
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
+import { networkIn } from '../../reference-values/network.ts';
 import { SIMULATED_KEYS } from '../../workspace/file-names.ts';
 import {
   resolveInstallation,
@@ -121,7 +122,7 @@ function installationOf(contents: Contents): {
     floorKeeper,
     firstOwners,
   } = objectIn(contents, SETTINGS_ENTRY);
-  const { name, namespace, pod } = objectIn(contents, POLICY_ENTRY);
+  const { name, namespace, pod, network } = objectIn(contents, POLICY_ENTRY);
   const { containers, runtimeClassName } = fieldsOf(pod);
   const { image, env } = fieldsOf([containers].flat()[0]);
   const hasVariable = (prefix: string): boolean =>
@@ -146,7 +147,7 @@ function installationOf(contents: Contents): {
     allowHostReadableLogin: true,
   };
   const installed = {
-    options: {},
+    options: { network: networkIn(network) },
     services: installedServices({ sealing, floorKeeper }),
     runtimeClass: isSimulated ? undefined : String(runtimeClassName),
     firstOwners: firstOwners as FirstOwnersJson | undefined,
@@ -203,7 +204,9 @@ function differing({ version, initdata }: Contents, { settings }: ExtractOptions
     return cannotReinstall('run this command with the build of witan that installed them');
   }
   const reason = withheld.length === 0 ? '' : `a backup omits ${withheld.join(' and ')}, so `;
-  return cannotReinstall(`${reason}pass the installation's own file with --settings`);
+  return cannotReinstall(
+    `${reason}pass the installation's own --settings and --reference-values-from`,
+  );
 }
 
 function cannotReinstall(reason: string): CliError {

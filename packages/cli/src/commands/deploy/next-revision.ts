@@ -90,7 +90,7 @@ export function recordedOptions(options: RevisionOptions): readonly string[] {
 
 /** Completes the user's options for `generate` with what the session knows. */
 export function generateOptions(
-  { steps, workspace, keep, version, publicKeys, areListed, registry }: Session,
+  { steps, workspace, keep, version, publicKeys, areListed }: Session,
   { owner: _named, ...settings }: GenerateSettings,
 ): GenerateSettings {
   const kubernetes = settings.kubernetes ?? (version && `1.${version.oldest}`);
@@ -100,7 +100,6 @@ export function generateOptions(
   const always: Partial<GenerateOptions> = {
     referenceValues: workspace.referenceValues,
     isApplied: true,
-    ...(settings.registry === undefined && registry !== '' && { registry }),
     ...(kubernetes !== undefined && { kubernetes }),
     ...((keep === undefined || areListed) && publicKeys.length > 0 && { owner: publicKeys }),
   };

@@ -8,7 +8,6 @@ import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { readManifest } from '../../manifests/manifest-file.ts';
 import { exists, readText, writeOutput } from '../../files.ts';
-import { readInstalled } from '../install/reference-values.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { meetCluster, withClusterOf } from '../../workspace/first-contact.ts';
 import { syncInitdata } from '../../workspace/initdata.ts';
@@ -55,8 +54,7 @@ export async function openSession(
   const { directory, stored, installed } = workspace;
   const version = await kubernetesVersion(steps);
   const owners = await ownersOf(steps.context, workspace, options, scratch ?? directory);
-  const recorded = stored && (await readInstalled(workspace.referenceValues)).options;
-  const base = { steps, workspace, version, ...owners, registry: recorded?.registry ?? '' };
+  const base = { steps, workspace, version, ...owners };
   const last = activeFile(directory);
   const known = options.keep ?? ((await exists(last)) ? last : undefined);
   const keep = activeFile(scratch ?? directory);

@@ -1,7 +1,9 @@
 /** Defines `witan evidence`. */
+import { CONTAINER_RUNTIMES } from '@witan/kubernetes/settings';
 import { VERIFY_CODES } from '../../exit-codes.ts';
 import { command, group, repeatable, required, type Definition, type Flags } from '../define.ts';
 import { CACHE } from '../endorsements/command.ts';
+import { GUEST_NETWORK } from '../install/command.ts';
 
 const PLATFORM: Flags = {
   '--endorsements <path>': repeatable('file or directory with the certificates for --evidence'),
@@ -72,6 +74,14 @@ export const EVIDENCE_COMMANDS: readonly Definition[] = [
       ),
       ...PLATFORM,
       '--rtmr0 <digests>': 'TDX: accepted values instead of --evidence, or "any"',
+      '--quote-pod <size>': repeatable(
+        'TDX: only write the drop-in, and a pod that prints a quote; coordinator or VCPUSxMIB',
+      ),
+      ...GUEST_NETWORK,
+      '--container-runtime <name>': {
+        help: 'with --quote-pod: container runtime of the nodes (default: containerd)',
+        choices: CONTAINER_RUNTIMES,
+      },
       '--max-vcpus <n>': { help: 'measure machines with up to this many vCPUs', default: '64' },
       '--vcpu-type <types>': 'SEV-SNP: CPU models (default: EPYC-v4, as Kata sets)',
       '--guest-features <masks>': {

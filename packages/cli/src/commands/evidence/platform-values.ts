@@ -26,6 +26,8 @@ export interface PlatformValues {
 }
 
 const TCB_FORM = 'such as Genoa:bootloader=10,tee=0,snp=23,microcode=84';
+const GET_QUOTE =
+  '--quote-pod writes the drop-in and a pod that collects a quote (docs/install/tdx-quotes.md)';
 const TCB_PAIR = /^(fmc|bootloader|tee|snp|microcode)=(\d{1,3})$/;
 
 /** @throws CliError CLI_USAGE, CLI_VERIFICATION_FAILED */
@@ -73,7 +75,7 @@ export async function tdxPlatform(
   clock: Clock = systemClock,
 ): Promise<PlatformValues> {
   if (options.rtmr0 === undefined && options.evidence === undefined) {
-    const expected = 'a quote of each size of pod from a host that you trust, or --rtmr0 any';
+    const expected = `a quote of each pod size from a trusted host, or --rtmr0 any; ${GET_QUOTE}`;
     throw missingOption({ option: '--evidence', expected });
   }
   const { claims, warnings } = await verifiedClaims(options, 'tdx', clock);
@@ -85,7 +87,9 @@ export async function tdxPlatform(
   const values = claims.map(({ measurements }, index) => {
     const registers = new Map(measurements.map(({ name, value }) => [name, value]));
     if (isMeasured(registers)) return registers.get('rtmr0') ?? '';
-    const message = 'the quote is of another guest; --explain FILE says what differs';
+    const message =
+      'the quote is of another guest, such as one on a node without the drop-in; ' +
+      `--explain FILE says what differs, and ${GET_QUOTE}`;
     const fields = { path: options.evidence?.[index] ?? '' };
     throw new CliError('CLI_VERIFICATION_FAILED', message, { fields });
   });

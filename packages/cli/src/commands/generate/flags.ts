@@ -38,7 +38,8 @@ export const WORKLOAD_SETTINGS: Flags = {
     'longer lists',
   ...CONFIG_DIR,
   '--initializer-image <image>': 'initializer image (default: the one of this build)',
-  '--registry <prefix>': 'registry and path to which the images of this build were pushed',
+  '--registry <prefix>':
+    'registry and path to which the images of this build were pushed (default: as installed)',
   '--image-configurations <file>':
     'JSON file with the images’ configurations (default: ask the registries)',
   '--no-policy': 'generate no guest policy: the host can then run any program in the pods',

@@ -62,6 +62,7 @@ import { showReview, withReview } from '../../protections/review.ts';
 import { REFERENCE_VALUES, SIMULATED_KEYS } from '../../workspace/file-names.ts';
 import { writeBase, type ManifestBase } from '../../manifests/manifest-base.ts';
 import { formatManifest } from '../../manifests/manifest-text.ts';
+import { hasSmallRun } from '../../reference-values/guests.ts';
 import { readImages } from '../../images-file.ts';
 import {
   configurationFields,
@@ -332,6 +333,7 @@ async function prepare(
   const warnings = [
     ...warningsOf(deployment, values, initializerImage, former),
     ...adapted.warnings,
+    ...pinned.warnings,
     ...findings.lines,
     ...applyNotes(deployment, values, former, options),
     ...workloads.flatMap(({ machine }) => machine.warnings),
@@ -358,6 +360,10 @@ function commonSettings(
   return {
     keyBroker: keyBrokerEndpoint(options, values),
     commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
+    smallRunClasses: values.guests
+      ?.filter((one) => hasSmallRun(one.runtimeClass, one))
+      .map((one) => one.runtimeClass),
+    network: values.network,
     containerRuntime: options.containerRuntime ?? values.containerRuntime,
     strict: options.strict === true,
     mesh: options.mesh === true,
@@ -444,10 +450,10 @@ async function referenceValuesPath(
 async function initializerImageOf(
   { env }: CommandContext,
   { initializerImage, registry }: GenerateOptions,
-  { simulated }: ReferenceValuesFile,
+  { simulated, registry: installed }: ReferenceValuesFile,
 ): Promise<string | undefined> {
   if (initializerImage !== undefined) return initializerImage;
-  const images = await readImages(env, registry);
+  const images = await readImages(env, registry ?? installed);
   return images?.get(simulated === undefined ? 'initializer' : 'simulated-initializer')?.reference;
 }
 

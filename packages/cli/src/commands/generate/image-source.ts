@@ -28,6 +28,7 @@ import {
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { exists, readText } from '../../files.ts';
+import { loopbackWarnings } from '../../kata/guest-pull.ts';
 import {
   developmentRootsIn,
   type ReferenceValuesFile,
@@ -68,6 +69,8 @@ export interface PinnedDeployment {
   readonly tags: ReadonlyMap<string, string>;
   /** The lock file, if it has to be written. */
   readonly lock: readonly OutputFile[];
+  /** About images that a real guest cannot pull, or unpacks differently. */
+  readonly warnings: readonly string[];
 }
 
 const LOCK_FILE = 'witan.lock';
@@ -85,6 +88,8 @@ interface Lookup {
   /** Created on first use, so that unused settings cannot fail. */
   readonly reader: () => Promise<ImageReader>;
   readonly report: Report;
+  /** Whether the pods may run on real hardware. */
+  readonly isReal: boolean;
 }
 
 /**
@@ -110,7 +115,8 @@ export async function pinImages(
   const isReal = values.workloads.some(({ fields }) => developmentRootsIn(fields).length === 0);
   const usesRegistries = options.policy && known === undefined && isReal;
   let reader: Promise<ImageReader> | undefined;
-  const lookup = { lock, known, report, reader: () => (reader ??= imageReaderFrom({}, env)) };
+  const openReader = (): Promise<ImageReader> => (reader ??= imageReaderFrom({}, env));
+  const lookup = { lock, known, report, reader: openReader, isReal };
   // Development images are often loaded into the nodes by tag, and are in no registry.
   const keepsTags = values.simulated !== undefined && !resolveTags && options.lock === undefined;
   const own = options.initializerImage;
@@ -150,7 +156,25 @@ export async function pinImages(
     initializerImage,
     tags,
     lock: isKept && after !== before ? [{ path, bytes: utf8(after) }] : [],
+    warnings: isReal ? guestWarnings(references, own, values, configured.images) : [],
   };
+}
+
+/** @param own the initializer's image */
+function guestWarnings(
+  references: readonly string[],
+  own: string | undefined,
+  { network }: ReferenceValuesFile,
+  images: Images = new Map(),
+): readonly string[] {
+  const others = references.filter((reference) => reference !== own);
+  return [
+    ...loopbackWarnings(own === undefined ? [] : [own], network),
+    ...loopbackWarnings(others, network, 'use a registry that pods reach with HTTPS'),
+    ...[...images].flatMap(([name, { warnings = [] }]) =>
+      warnings.map((text) => `${name}: ${text}`),
+    ),
+  ];
 }
 
 /**
@@ -232,7 +256,8 @@ function withAnswers(
   const failed = imageUses(sources).flatMap((use) => {
     const answer = use.isContainer ? answers.get(use.reference) : undefined;
     if (answer instanceof CodedError) {
-      lookup.report(answer instanceof ImageError ? answer.advising(advice) : answer, use.path);
+      const isUnread = answer instanceof ImageError && answer.code !== 'IMAGE_UNUSABLE_IN_GUEST';
+      lookup.report(isUnread ? answer.advising(advice) : answer, use.path);
       return { ...use, reference: PLACEHOLDER_IMAGE };
     }
     if (answer !== undefined) images.set(use.reference, answer);
@@ -269,7 +294,7 @@ async function readKnown(file: string | undefined): Promise<KnownImages | undefi
 
 async function readConfiguration(
   wanted: WantedImage,
-  { lock, known, reader }: Lookup,
+  { lock, known, reader, isReal }: Lookup,
 ): Promise<ImageConfiguration> {
   const { reference, isUserWanted } = wanted;
   if (known !== undefined) {
@@ -277,9 +302,10 @@ async function readConfiguration(
     // Copying evaluates the user, which fails if it is a name.
     return isUserWanted ? { ...image } : image;
   }
-  const { read, sizeOf } = await reader();
+  const { read, sizeOf, checkForGuest } = await reader();
   const found = await read(reference, isUserWanted ? undefined : 0);
-  const image = { ...found, bytes: sizeOf(reference) };
+  const warnings = isReal ? checkForGuest(reference) : [];
+  const image = { ...found, bytes: sizeOf(reference), ...(warnings.length > 0 && { warnings }) };
   lock.setConfiguration(wanted, image);
   return image;
 }

@@ -2,8 +2,11 @@
 import { isPeerPodClass, machineSizes, MIB, stockSizing } from '@witan/kubernetes';
 import type { DeployedWorkload, Images, MachineSize, Report } from '@witan/kubernetes';
 import { CliError } from '../../errors.ts';
+import { checkGuestTexts } from '../../kata/guest-pull.ts';
 import {
   guestOf,
+  hasSmallRun,
+  hasSystemd,
   notMeasured,
   valuesFor,
   type MeasuredGuest,
@@ -14,7 +17,6 @@ import {
   type ReferenceValuesFile,
   type WorkloadValues,
 } from '../../reference-values/reference-values-file.ts';
-import { isGpuClass } from '../../reference-values/runtime-class.ts';
 import { gpuFields } from './gpus.ts';
 
 /** One pod's machine. */
@@ -33,7 +35,7 @@ export interface SizedWorkload extends DeployedWorkload {
 }
 
 /** The initializer's image, unpacked (docs/development/build-images.md). */
-const INITIALIZER_IMAGE_MIB = 150;
+const INITIALIZER_IMAGE_MIB = 156;
 /** Kata's GPU classes have this parameter. */
 const CGROUP_V2 = /(?:^| )cgroup_no_v1=all(?: |$)/;
 
@@ -51,6 +53,7 @@ export function withMachines(
   const machineOf = (workload: DeployedWorkload): Machine => {
     const { object, needs } = workload;
     const name = workload.runtimeClass;
+    const pull = file.simulated ? undefined : checkGuestTexts(workload.guestTexts, object);
     if (file.simulated === undefined && isPeerPodClass(name)) return peerPodMachine(workload, file);
     const listed = bareMetalValues(file);
     if (listed.length === 0) throw notMeasured(object, 'runtime class kata-remote', name);
@@ -68,6 +71,7 @@ export function withMachines(
     const values: readonly WorkloadValues[] = fields
       ? [{ tee: fields['tee'] === 'tdx' ? 'tdx' : 'snp', fields }]
       : listed;
+    const isSmall = hasSmallRun(name, guest) && pull?.has('work_dir') !== true;
     const gpus = gpuFields(workload, file.gpus, guest);
     return {
       ...size,
@@ -77,7 +81,7 @@ export function withMachines(
       warnings:
         file.simulated === undefined
           ? [
-              ...memoryWarnings(workload, memoryMiB, images),
+              ...memoryWarnings(workload, memoryMiB, isSmall ? 1 / 5 : 1 / 2, images),
               ...(guest ? [] : launchWarnings(workload, listed)),
             ]
           : [],
@@ -109,13 +113,6 @@ function peerPodMachine(
   const [size] = machineSizes(sizing, needs.demand);
   const applicationVcpus = machineSizes(sizing, needs.applicationDemand)[0].vcpus;
   return { ...size, applicationVcpus, alternative: null, values, warnings: [] };
-}
-
-/** NVRC is the init of Kata's GPU images, and the agent that of its initrds, which have no root. */
-function hasSystemd(runtimeClass: string, guest: MeasuredGuest | undefined): boolean {
-  if (isGpuClass(runtimeClass)) return false;
-  const line = ` ${guest?.commandLine ?? 'root='}`;
-  return line.includes(' root=') && !line.includes(' nvrc.');
 }
 
 /**
@@ -150,12 +147,13 @@ function launchWarnings(
 }
 
 /**
- * The guest unpacks images into /run, a tmpfs of half its memory. Registries tell the compressed
- * size, so the sum is a lower bound: a warning is certain, and its absence is no promise.
+ * The guest unpacks images into a tmpfs with a share of its memory. Registries tell the
+ * compressed size, so the sum is a lower bound, and the absence of a warning is no promise.
  */
 function memoryWarnings(
   { object, images: references, needs }: DeployedWorkload,
   memoryMiB: number,
+  share: number,
   images: Images | undefined,
 ): readonly string[] {
   const bytes = [...new Set(references)].reduce(
@@ -167,12 +165,14 @@ function memoryWarnings(
   const has = `${object} gets a virtual machine with ${memoryMiB} MiB`;
   const step = needs.demand.limits.memoryBytes === 0 ? 'set a' : 'raise its';
   const advice = `${step} memory limit`;
-  if (imageMiB > memoryMiB / 2) {
-    return [
-      `${has}, half of it for images, and its images need at least ${imageMiB} MiB; ${advice}`,
-    ];
+  // The kernel's page descriptors and bounce buffers take at least this much.
+  const usableMiB = Math.max(0, memoryMiB * 0.98 - 64);
+  const roomMiB = Math.floor(usableMiB * share);
+  if (imageMiB > roomMiB) {
+    const need = `its images need at least ${imageMiB} MiB`;
+    return [`${has}, at most ${roomMiB} for images, and ${need}; ${advice}`];
   }
-  if (imageMiB + volumeMiB <= memoryMiB) return [];
+  if (imageMiB + volumeMiB <= usableMiB) return [];
   const load = `at least ${imageMiB} MiB of images and up to ${volumeMiB} MiB of memory volumes`;
   return [`${has}, which cannot hold ${load}; ${advice}`];
 }

@@ -19,6 +19,15 @@ export const INSTALL_FILES: Flags = {
   '--simulated-keys <file>': 'keys of the simulated TEE (default: next to the reference values)',
 };
 
+/** Flags that say how guests reach registries. */
+export const GUEST_NETWORK: Flags = {
+  '--registry <prefix>': 'registry prefix under which this build’s images were pushed',
+  '--registry-ca <file>': 'PEM file with further CAs that guests trust for registries',
+  '--registry-mirror <registry=url>': repeatable('HTTPS mirror that guests try before a registry'),
+  '--proxy <url>': 'proxy for image pulls and for the Coordinators’ endorsements',
+  '--proxy-except <hosts>': 'comma-separated hosts and domains to reach without the proxy',
+};
+
 /** Flags that an upgrade can change. */
 export const COORDINATOR_SETTINGS: Flags = {
   '--reference-values-from <file>':
@@ -42,7 +51,12 @@ export const COORDINATOR_SETTINGS: Flags = {
   ),
   '--threshold <n>': 'number of these owners who must approve it (default: 1)',
   '--image <image>': 'Coordinator image, pinned by digest (default: from this build)',
-  '--registry <prefix>': 'registry prefix under which this build’s images were pushed',
+  ...GUEST_NETWORK,
+  '--endorsements-mirror <name=url>': repeatable(
+    'mirror that Coordinators use for kds, pcs, certificates, pccs or ocsp',
+  ),
+  '--endorsements-offline': 'keep the Coordinators from downloading endorsements',
+  '--no-endorsements-offline': 'let them download endorsements again in an upgrade',
   '--settings <file>': 'JSON file with the sealing provider, floor keeper, aa.toml and cdh.toml',
   '--key-broker': 'serve registry credentials and image keys to attested guests',
   '--no-key-broker': 'disable the key broker in an upgrade',
@@ -87,7 +101,7 @@ export const INSTALL_COMMANDS: readonly Definition[] = [
       },
       '--upgrade-from <file>':
         'upgrade the Coordinators with these reference values; keeps their owners, settings, ' +
-        'size, storage, registry and placement unless overridden',
+        'size, storage, network and placement unless overridden',
       '--upgrade-done':
         'remove the replaced Coordinators from the reference values; prints no YAML',
       ...COORDINATOR_SETTINGS,

@@ -21,6 +21,11 @@ import { writeOutput } from '../../files.ts';
 import { SIMULATED_WARNING } from '../../output/printer.ts';
 import { launchRecordFiles } from '../../reference-values/guests.ts';
 import { writeCoordinatorInitdata } from '../../protections/documents.ts';
+import {
+  describeNetworkChanges,
+  mergeNetwork,
+  type NetworkOptions,
+} from '../../reference-values/network.ts';
 import { checkRuntimeClass } from '../../reference-values/runtime-class.ts';
 import { developmentRootsIn } from '../../reference-values/reference-values-file.ts';
 import { checkedTemplate } from '../../reference-values/values-template.ts';
@@ -33,6 +38,7 @@ import {
   totalLossWarning,
   type AzureOptions,
 } from './azure.ts';
+import { checkGuestPull } from './guest-pull.ts';
 import { coordinatorImage, readMeasuredImages, readWorkloadImages } from './images.ts';
 import {
   coordinatorsWith,
@@ -65,7 +71,7 @@ import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Parsed command-line options. */
 export interface InstallOptions
-  extends AzureOptions, FirstOwnerOptions, RiskOptions, Partial<RecordedOptions> {
+  extends AzureOptions, FirstOwnerOptions, NetworkOptions, RiskOptions, Partial<RecordedOptions> {
   readonly simulated?: boolean;
   readonly tee?: string;
   readonly runtimeClass?: string;
@@ -88,9 +94,6 @@ interface Hardware extends MeasuredImages {
 
 const DEVELOPMENT = 'a development build of witan, or --tee';
 const NO_SIMULATION = 'a build without a simulated TEE';
-const GUEST_PULL =
-  'Warning: a confidential guest pulls its image itself, and does not receive imagePullSecrets. ' +
-  'Configure its registry credentials in cdh.toml, with --settings.\n';
 
 /** @throws CliError, KubernetesError, AttestationError; no YAML is printed then */
 export async function install(
@@ -154,7 +157,8 @@ export async function resolveInstallation(
   if (options.helm !== undefined && options.kustomize !== undefined) {
     throw usage('--helm', 'either --helm or --kustomize', 'both');
   }
-  const recorded = mergeOptions(options, inUse?.options);
+  const network = await mergeNetwork(options, inUse?.options.network);
+  const recorded = { ...mergeOptions(options, inUse?.options), network };
   const plain = settingsOfOptions(recorded);
   if (isOnAzure(tee) && plain.replicas === 1) {
     throw usage('--replicas', 'at least 3, because on Azure they keep their data in memory', '1');
@@ -168,6 +172,9 @@ export async function resolveInstallation(
   const settings = {
     ...plain,
     ...services,
+    network,
+    commandLine: hardware.guests?.find((one) => one.runtimeClass === hardware.runtimeClass)
+      ?.commandLine,
     firstOwners,
     allowOldTdxKernel: options.allowOldTdxKernel === true,
     tee,
@@ -188,7 +195,8 @@ export async function resolveInstallation(
     weakValues(hardware),
     risks,
     isOnAzure(tee) ? totalLossWarning(plain.name) : '',
-    !isSimulated && !isOnAzure(tee) && recorded.imagePullSecret.length > 0 ? GUEST_PULL : '',
+    checkGuestPull(settings),
+    inUse === undefined ? '' : describeNetworkChanges(inUse.options.network, network),
     isSimulated ? SIMULATED_WARNING : '',
   ];
   return { settings, hardware, recorded, services, notes: notes.join('') };

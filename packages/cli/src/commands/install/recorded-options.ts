@@ -3,11 +3,13 @@
  * every option that it does not override.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { JsonField } from '@witan/core';
+import { fieldsOf, JsonField } from '@witan/core';
 import { KUBERNETES_MINOR, REPLICAS, STORAGE, type InstallSettings } from '@witan/kubernetes';
+import type { NetworkSettings } from '@witan/kubernetes';
 import type { ContainerRuntime } from '@witan/kubernetes/settings';
 import { wrongOption, invalidValues } from '../../errors.ts';
 import { containerRuntimeIn } from '../../reference-values/container-runtime.ts';
+import { flagOf, networkIn } from '../../reference-values/network.ts';
 import { minorOf } from '../../kubectl/kubernetes-version.ts';
 import { placementOf } from './placement.ts';
 
@@ -25,7 +27,11 @@ export interface RecordedOptions {
   readonly imagePullSecret: readonly string[];
   readonly keyBroker: boolean;
   readonly containerRuntime: ContainerRuntime;
+  /** Several options, with the contents of their files; see `mergeNetwork`. */
+  readonly network?: NetworkSettings | undefined;
 }
+
+type Key = Exclude<keyof RecordedOptions, 'network'>;
 
 const DEFAULTS: RecordedOptions = {
   name: 'witan',
@@ -41,7 +47,7 @@ const DEFAULTS: RecordedOptions = {
   keyBroker: false,
   containerRuntime: 'containerd',
 };
-const KEYS = Object.keys(DEFAULTS) as readonly (keyof RecordedOptions)[];
+const KEYS = Object.keys(DEFAULTS) as readonly Key[];
 const LIST_MAX = 100;
 
 const NAME = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
@@ -81,7 +87,8 @@ export function readRecordedOptions(value: unknown, service = ''): Partial<Recor
     const isList = Array.isArray(DEFAULTS[key]);
     return [key, isList ? field.list(0, LIST_MAX).map((item) => item.string()) : field.string()];
   });
-  return Object.fromEntries(entries) as RecordedOptions;
+  const network = networkIn(fieldsOf(value)['network']);
+  return { ...(Object.fromEntries(entries) as RecordedOptions), network };
 }
 
 /** The settings that `RecordedOptions` determine. */
@@ -129,8 +136,7 @@ export function describeChanges(
   next: RecordedOptions,
   given: Partial<RecordedOptions>,
 ): string {
-  const show = (value: RecordedOptions[keyof RecordedOptions] = ''): string =>
-    String(value) || 'none';
+  const show = (value: RecordedOptions[Key] = ''): string => String(value) || 'none';
   const changed = KEYS.filter((key) => key in previous).filter(
     (key) => !isDeepStrictEqual(previous[key], next[key]),
   );
@@ -153,8 +159,4 @@ export function describeChanges(
     );
   }
   return lines.join('');
-}
-
-function flagOf(key: string): string {
-  return `--${key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }

@@ -16,7 +16,7 @@ import { CliError, missingOption } from '../../errors.ts';
 import { exists } from '../../files.ts';
 import { table } from '../../output/printer.ts';
 import { openSigners } from '../../owner-keys/signer.ts';
-import { brokerValueWarnings } from '../../secrets/broker-values.ts';
+import { brokerValueWarnings, replacedLoginWarnings } from '../../secrets/broker-values.ts';
 import { setsNames } from '../../secrets/proposal.ts';
 import { readValues as readStored } from '../../approvals/read-values.ts';
 import { usersOf } from '../../secrets/users.ts';
@@ -113,9 +113,13 @@ export async function secretSet(
   const values = await readValues(context, name, options);
   await withClient(context, options, async (client) => {
     const found = await find(client);
-    for (const warning of brokerValueWarnings(found.deployment.manifest, values)) {
-      context.printer.note(warning);
-    }
+    const { manifest } = found.deployment;
+    const stored = found.secrets.map((secret) => secret.name);
+    const warnings = [
+      ...brokerValueWarnings(manifest, values),
+      ...replacedLoginWarnings(manifest, values, stored),
+    ];
+    for (const warning of warnings) context.printer.note(warning);
     const isJoining = options.saltFile !== undefined && (await exists(options.saltFile));
     const salt = await saltFor(context, options.saltFile);
     const prepared = prepareSecrets(found, values, salt);

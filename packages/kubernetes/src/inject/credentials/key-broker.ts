@@ -7,14 +7,29 @@ import { textList } from '@witan/core';
 import { isHeldName, NAMES_PER_WORKLOAD_MAX } from '@witan/manifest';
 import { annotation } from '../../annotations.ts';
 import { KubernetesError } from '../../errors.ts';
-import { asText, invalid, optionalList, type Fields, type Located } from '../../fields.ts';
+import {
+  asFields,
+  asText,
+  invalid,
+  optionalList,
+  type Fields,
+  type Located,
+} from '../../fields.ts';
 import { guestTexts } from '../../objects/guest-texts.ts';
 import {
   imageTable,
   kernelParameters,
+  pullTexts,
+  reachesMovedImages,
   tomlTable,
-  type KernelParameters,
+  type PullSettings,
 } from '../../objects/image-pull.ts';
+import {
+  changesPulls,
+  readCertificates,
+  readProxy,
+  readProxyExceptions,
+} from '../../objects/network.ts';
 import type { KubernetesObject } from '../../objects/objects.ts';
 import { GENERATED_HEADER as HEADER } from '../../objects/peer-pods.ts';
 import { mapIn, textIn } from '../../objects/pods.ts';
@@ -42,6 +57,11 @@ interface GuestComponents {
 const NAME_FORM = 'REPOSITORY/TYPE/TAG';
 const KERNEL_PARAMETERS = 'io.katacontainers.config.hypervisor.kernel_params';
 
+const RUNTIME_HANDLER = 'io.containerd.cri.runtime-handler';
+const STOCK_CLASS = /^kata-qemu-(nvidia-gpu-)?(snp|tdx)(-runtime-rs)?$/;
+
+const NOT_INHERITED =
+  "has its own cdh.toml, so it does not get the installation's registry CA, mirrors and proxy";
 const PRIVATE_IMAGE =
   'has imagePullSecrets, which the guest does not receive, so it cannot pull a private image; ' +
   `set ${CREDENTIALS.key} (docs/deploy/private-images.md)`;
@@ -49,17 +69,36 @@ const NO_ROOT =
   "cannot pull its images yet, because the key broker's root CA is unknown; set this manifest, " +
   'then generate again with --pin-cluster ID';
 
+interface PullSummary extends Pick<GuestComponents, 'brokerSecrets'> {
+  /** The measured `aa.toml` and `cdh.toml`, by name. */
+  readonly guestTexts: GuestComponents['texts'];
+}
+
 /** Leaves the pod's specification as it is. */
-export const imagePulls: Injector<Pick<GuestComponents, 'brokerSecrets'>> = {
+export const imagePulls: Injector<PullSummary> = {
   annotations: [CREDENTIALS, IMAGE_KEYS, CA, PROXY, NO_PROXY],
+  inject: nameRuntimeHandler,
   summarize(pod) {
     const { texts, brokerSecrets, warnings } = guestComponentsOf(pod);
     Object.assign(pod.guestFiles, texts);
     pod.warnings.push(...warnings);
-    return { brokerSecrets };
+    return { brokerSecrets, guestTexts: texts };
   },
   manifestFields: ({ brokerSecrets }) => (brokerSecrets.length > 0 ? { brokerSecrets } : {}),
 };
+
+/**
+ * Without this annotation, containerd unpacks images on the node, and fails on encrypted layers.
+ * Other pods do not get it: the node would list their images without layers, which breaks ordinary
+ * pods that use the same images.
+ */
+function nameRuntimeHandler({ pod, template, settings, requested }: PodDraft): void {
+  if (!requested(IMAGE_KEYS) || settings.simulated || settings.containerRuntime === 'cri-o') return;
+  // The handler of an owner's class may have any name. A stock one is that of an earlier run.
+  const named = textIn(pod.annotations, RUNTIME_HANDLER);
+  if (named && !(STOCK_CLASS.test(named) && STOCK_CLASS.test(pod.runtimeClass))) return;
+  ((template.value.metadata ??= {}).annotations ??= {})[RUNTIME_HANDLER] = pod.runtimeClass;
+}
 
 /** The service accounts that give their pods `imagePullSecrets`, as `namespace/name`. */
 export function pullAccountsOf(
@@ -78,13 +117,8 @@ function hasPullSecrets(owner: Located<Fields>): boolean {
 }
 
 /** @throws KubernetesError KUBERNETES_FIELD_INVALID, KUBERNETES_KEY_BROKER_MISSING */
-function guestComponentsOf({
-  pod,
-  settings,
-  related,
-  requested,
-  measured,
-}: PodDraft): GuestComponents {
+function guestComponentsOf(draft: PodDraft): GuestComponents {
+  const { pod, settings, related, requested, measured } = draft;
   const { keyBroker, commandLines } = settings;
   const root = settings.coordinator.rootCertificatePem;
   const own = Object.entries(guestTexts(pod)).filter(([, text]) => !text.startsWith(HEADER));
@@ -93,7 +127,8 @@ function guestComponentsOf({
   );
   const credentials = readNames(login, 1);
   const names = new Set([...credentials, ...readNames(keys, NAMES_PER_WORKLOAD_MAX - 1)]);
-  const isConfigured = login !== undefined || own.some(([name]) => name === 'cdh.toml');
+  const hasOwnHub = own.some(([name]) => name === 'cdh.toml');
+  const isConfigured = login !== undefined || hasOwnHub;
   const account = `${pod.namespace}/${textIn(pod.spec, 'serviceAccountName') ?? 'default'}`;
   const isPrivate = hasPullSecrets(pod.spec) || related.pullAccounts.has(account);
   // The adaptor passes pull secrets on. Its VMs pull outside the network that has the key broker.
@@ -102,25 +137,26 @@ function guestComponentsOf({
     throw invalid(secret, 'no key broker in a peer pod; use imagePullSecrets');
   const warnings = isPrivate && !isConfigured && !measured.peerPod ? [PRIVATE_IMAGE] : [];
   const first = login ?? keys ?? ca ?? proxy ?? noProxy;
-  if (first === undefined) return { texts: Object.fromEntries(own), brokerSecrets: [], warnings };
-  if (own.length > 0) {
+  if (first !== undefined && own.length > 0) {
     const found = `initdata with ${own.map(([name]) => name).join(' and ')}`;
     throw invalid({ ...first, value: found }, "either this annotation or the pod's own initdata");
   }
   const lines = [commandLines?.get(pod.runtimeClass), textIn(pod.annotations, KERNEL_PARAMETERS)];
   const kernel = kernelParameters(lines.join(' '));
-  const image = imageTable({ credentials: credentials[0], ca, proxy, noProxy }, kernel);
-  if (names.size === 0) {
-    const texts = { 'cdh.toml': HEADER + defaultClient(kernel) + image };
+  const pull = { ...pullSettingsOf(draft), credentials: credentials[0] };
+  if (secret === undefined) {
+    if (hasOwnHub && changesPulls(settings.network)) warnings.push(NOT_INHERITED);
+    const texts = { ...pullTexts(pull, kernel), ...Object.fromEntries(own) };
     return { texts, brokerSecrets: [], warnings };
   }
   if (keyBroker === undefined) {
-    const fields = { path: first.path, expected: 'the address of the key broker', found: 'none' };
+    const fields = { path: secret.path, expected: 'the address of the key broker', found: 'none' };
     throw new KubernetesError('KUBERNETES_KEY_BROKER_MISSING', fields);
   }
   const brokerSecrets = [...names];
   // Without the root CA, the host could answer in the broker's place (I13).
   if (root === undefined) return { texts: {}, brokerSecrets, warnings: [...warnings, NO_ROOT] };
+  const image = imageTable(pull, kernel);
   const url = `https://${keyBroker}`;
   const texts = {
     'aa.toml': HEADER + tomlTable('token_configs.kbs', { url, cert: root }),
@@ -129,10 +165,24 @@ function guestComponentsOf({
   return { texts, brokerSecrets, warnings };
 }
 
-/** `cdh.toml` must name a key broker client. This is the guest's default. */
-function defaultClient(kernel: KernelParameters): string {
-  const [name, url = ''] = (kernel.get('agent.aa_kbc_params') ?? 'offline_fs_kbc').split('::');
-  return tomlTable('kbc', { name, url });
+/** A pod's CAs add to those of the installation, and its proxy settings replace them. */
+function pullSettingsOf({ pod, settings, requested, applications }: PodDraft): PullSettings {
+  const { network = {}, smallRunClasses } = settings;
+  const [ca, proxy, noProxy] = [CA, PROXY, NO_PROXY].map(requested);
+  // Kata mounts this device at the default directory for images.
+  const hasImageDisk = applications
+    .flatMap((one) => optionalList(one, 'volumeDevices'))
+    .some((one) => textIn(asFields(one), 'devicePath') === '/dev/trusted_store');
+  const wouldExpose = optionalList(pod.spec, 'volumes').some((one) =>
+    reachesMovedImages(textIn(mapIn(asFields(one), 'hostPath'), 'path') ?? ''),
+  );
+  return {
+    ...network,
+    ...(ca && { registryCa: [...(network.registryCa ?? []), ...readCertificates(ca)] }),
+    ...(proxy && { proxy: readProxy(proxy) }),
+    ...(noProxy && { proxyExcept: readProxyExceptions(noProxy) }),
+    movesImages: !hasImageDisk && !wouldExpose && smallRunClasses?.includes(pod.runtimeClass),
+  };
 }
 
 function readNames(located: Located | undefined, most: number): readonly string[] {

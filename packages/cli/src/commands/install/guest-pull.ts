@@ -1,0 +1,34 @@
+/** Checks that the Coordinators' guests can pull their image. */
+import { changesPulls, isOnAzure, type InstallSettings } from '@witan/kubernetes';
+import { wrongOption } from '../../errors.ts';
+import { checkGuestTexts, loopbackWarnings } from '../../kata/guest-pull.ts';
+
+const PULL_SECRETS =
+  'a confidential guest pulls its image itself, and does not receive imagePullSecrets. Allow ' +
+  'anonymous pulls of the Coordinator image (docs/install/network.md)';
+const UNKNOWN_LINE =
+  'the reference values lack the kernel command line, so guests will ignore any proxy, key ' +
+  'broker, login or signature policy on it. To keep those, use witan evidence reference-values';
+
+/**
+ * @returns warnings
+ * @throws CliError CLI_USAGE, CLI_GUEST_CONFIG_INVALID, CLI_KATA_INVALID
+ */
+export function checkGuestPull(settings: InstallSettings): string {
+  const { tee, image, placement, network = {}, guestTexts = {} } = settings;
+  if (tee === 'simulated') return '';
+  const own = checkGuestTexts(guestTexts, '--settings');
+  if (own && changesPulls(network)) {
+    const expected = 'either a table [image] in cdh.toml, or options for a CA, mirror or proxy';
+    throw wrongOption({ option: '--settings', expected, found: 'both' });
+  }
+  const needsLogin = !isOnAzure(tee) && (placement?.imagePullSecrets ?? []).length > 0;
+  const dropsLine = changesPulls(network) && !isOnAzure(tee) && settings.commandLine === undefined;
+  return [
+    ...loopbackWarnings([image], network),
+    ...(needsLogin ? [PULL_SECRETS] : []),
+    ...(dropsLine ? [UNKNOWN_LINE] : []),
+  ]
+    .map((warning) => `Warning: ${warning}.\n`)
+    .join('');
+}

@@ -1,0 +1,51 @@
+/** Conditions under which a real guest cannot pull its images. It reports none of them clearly. */
+import type { NetworkSettings } from '@witan/kubernetes';
+import { CliError } from '../errors.ts';
+import { parseToml, type TomlTable } from './toml.ts';
+
+const LOOPBACK = /^((?:(?:[\w.-]+\.)?localhost|127(?:\.\d+){3}|0\.0\.0\.0|\[::1\])(?::\d+)?)\//i;
+const KEY_BROKER_CLIENT = 'a table [kbc] with a name, such as "offline_fs_kbc"';
+const CREDENTIALS = 'authenticated_registry_credentials_uri';
+
+/** One warning for each image whose registry is on loopback and has no mirror. */
+export function loopbackWarnings(
+  images: readonly string[],
+  network: NetworkSettings | undefined,
+  advice: string = 'push it to a registry with HTTPS, and pass --registry',
+): readonly string[] {
+  return [...new Set(images)].flatMap((image) => {
+    const host = LOOPBACK.exec(image)?.[1];
+    if (host === undefined || network?.registryMirror?.some((one) => one.startsWith(`${host}=`)))
+      return [];
+    const [name] = image.split('@');
+    return `a guest cannot pull ${name}, because ${host} is the guest itself; ${advice}`;
+  });
+}
+
+/**
+ * Checks `aa.toml` and `cdh.toml`. No error quotes them, because they may hold credentials.
+ *
+ * @param owner the pod or option that has them, for errors
+ * @returns the table `[image]` of `cdh.toml`
+ * @throws CliError CLI_GUEST_CONFIG_INVALID, CLI_KATA_INVALID
+ */
+export function checkGuestTexts(
+  texts: Readonly<Record<string, string>>,
+  owner: string,
+): TomlTable | undefined {
+  const { 'aa.toml': agent = '', 'cdh.toml': hub } = texts;
+  parseToml(agent, `aa.toml of ${owner}`);
+  if (hub === undefined) return undefined;
+  const path = `cdh.toml of ${owner}`;
+  const refuse = (expected: string, found: string): CliError =>
+    new CliError('CLI_GUEST_CONFIG_INVALID', { fields: { path, expected, found } });
+  const document = parseToml(hub, path);
+  const [client, image] = [document.get('kbc'), document.get('image')];
+  if (!(client instanceof Map) || typeof client.get('name') !== 'string')
+    throw refuse(KEY_BROKER_CLIENT, 'no kbc.name');
+  if (image === undefined) return undefined;
+  if (!(image instanceof Map)) throw refuse('a table [image]', 'a value');
+  const login = image.get(CREDENTIALS) ?? 'kbs:';
+  if (typeof login === 'string' && /^(kbs[+:]|file:|\/)/.test(login)) return image;
+  throw refuse(`a kbs:// or file:// address as ${CREDENTIALS}`, 'other text');
+}
