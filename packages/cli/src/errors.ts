@@ -180,7 +180,7 @@ const REFUSED_ERRORS = {
   CLI_REFERENCE_VALUES_UNAPPROVED:
     'too few owners have signed the published reference values; get the file from the owner who installed the cluster, review it, and pass --reference-values',
   CLI_CLUSTER_NOT_OWNED:
-    'the active manifest does not go back to one that your key approved, among the last 64; get the active manifest from another owner, run witan verify --manifest FILE first, and in a pipeline keep the configuration directory between runs',
+    'the active manifest does not go back to a retained one that your key approved; get the active manifest from another owner, run witan verify --manifest FILE first, and in a pipeline keep the configuration directory between runs',
   CLI_HELM_REVISION_UNSIGNED:
     'no retained record matches this revision in Helm’s storage, so nothing was changed; install its chart and values with witan helm upgrade',
   CLI_OTHER_FIRST_OWNERS:

@@ -45,6 +45,7 @@ import {
   type WorkloadCertificates,
 } from './owner/cluster.ts';
 import { Connector, type Attempt } from './connection/connector.ts';
+import { fetchApprovedSuccessor } from './owner/successor.ts';
 import { fetchTokenKeys, type TokenKeys } from './owner/token-keys.ts';
 import type { AppraisalSettings } from './trust/coordinator-verifier.ts';
 import type { Deployment } from './responses/deployment.ts';
@@ -125,6 +126,13 @@ export interface Client extends PodClient {
   getRemovals(kind: RemovalKind, ids: readonly string[]): Promise<Removals>;
   /** The manifests that the cluster retains, newest first, verified against the history. */
   getManifests(range?: GenerationRange): Promise<readonly ValidatedManifest[]>;
+  /**
+   * The active manifest, if the owners of an earlier one or their successors have approved it.
+   * The caller must already trust that manifest, and the transition that set it.
+   *
+   * @throws ClientError CLIENT_HISTORY_UNAPPROVED
+   */
+  getApprovedSuccessor(transition: Transition, manifest: ValidatedManifest): Promise<ValidatedManifest>;
   /** The transition of generation 1, whose approvals tell whose cluster this is (I12). */
   getFirstTransition(): Promise<Transition>;
   /** Sets a manifest. Retries with the same request key until it gets a response. */
@@ -264,6 +272,11 @@ class CoordinatorClient extends PodCalls implements Client {
 
   getRemovals(kind: RemovalKind, ids: readonly string[]): Promise<Removals> {
     return this.#calls.run((attempt) => fetchRemovals(attempt, kind, ids, this.#settings.crypto));
+  }
+
+  getApprovedSuccessor(transition: Transition, manifest: ValidatedManifest): Promise<ValidatedManifest> {
+    const { crypto } = this.#settings;
+    return this.#calls.run((one) => fetchApprovedSuccessor(one, transition, manifest, crypto));
   }
 
   getFirstTransition(): Promise<Transition> {

@@ -30,25 +30,12 @@ const client = () => harness.fixture.client({ store });
 /** Appends a manifest without any check, which hands the cluster to `successor`. */
 function append(signer: Owner, successor: Owner = signer): void {
   const { fixture } = harness;
-  const { clusterId, head: previous } = cluster;
   const { name, pair } = successor;
   const manifest = fixture.manifest({
     owners: [{ name, publicKey: pair.publicKeyPem, roles: ['update'] }],
   });
-  const transition = nextTransition({
-    clusterId,
-    epoch: epoch(cluster.epoch),
-    previousGeneration: generation(cluster.transitions.length),
-    previous,
-    manifestDigest: manifest.digest,
-    approvals: [fixture.approve(clusterId, previous, manifest, signer)],
-    timeMs: unixMillis(1),
-  });
-  const signature = signP256(cluster.historyKey, transitionBytes(transition));
-  cluster.transitions.push({ transition, signature });
-  cluster.manifests.push(manifest);
-  if (successor !== signer) cluster.ownerChanges.push(transition.generation);
-  cluster.index += 1;
+  cluster.append(manifest, [fixture.approve(cluster.clusterId, cluster.head, manifest, signer)]);
+  if (successor !== signer) cluster.ownerChanges.push(cluster.transitions.length);
 }
 
 function yearsPass(signer: Owner): void {

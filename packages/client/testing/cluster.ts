@@ -140,6 +140,23 @@ export class TestCluster {
     return { mark, signature: signP256(this.historyKey, mark) };
   }
 
+  /** Adds a manifest without any check. */
+  append(manifest: ValidatedManifest, approvals: readonly Approval[]): void {
+    const transition = nextTransition({
+      clusterId: this.clusterId,
+      epoch: epoch(this.epoch),
+      previousGeneration: generation(this.transitions.length),
+      previous: this.head,
+      manifestDigest: manifest.digest,
+      approvals,
+      timeMs: unixMillis(1),
+    });
+    const signature = signP256(this.historyKey, transitionBytes(transition));
+    this.transitions.push({ transition, signature });
+    this.manifests.push(manifest);
+    this.index += 1;
+  }
+
   /** Prunes the history, and continues it with a copy of its newest transition much later. */
   skip(count: number): void {
     const [newest, manifest] = [this.transitions.at(-1), this.manifest];

@@ -19,7 +19,6 @@ export {
 export {
   changesOwners,
   OWNER_CHANGES_SINCE,
-  retainedManifest,
 } from './state/tables/owner-changes.ts';
 export { liveApprovals, type Proposal, type Withdrawal } from './state/tables/proposals.ts';
 export type { GivenShares } from './state/tables/recovery-shares.ts';
@@ -77,5 +76,5 @@ export {
   type MeshCa,
   type MeshCaKey,
 } from './state/certificates/table.ts';
-export { milestonesOf, type HistoryRetention } from './state/tables/milestones.ts';
+export { milestonesOf, retainedManifest, type HistoryRetention } from './state/tables/milestones.ts';
 export { REMOVALS } from './state/tables/removal-table.ts';

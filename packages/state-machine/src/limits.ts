@@ -19,6 +19,8 @@ export const REMOVALS_KEPT_MAX: number = 16_384;
 export const OWNER_CHANGES_MAX: number = 256;
 /** Total size of those manifests. */
 export const OWNER_CHANGES_BYTES_MAX: number = 32 * 1024 * 1024;
+/** Total size of the manifests that are also stored because an owner has approved none since. */
+export const LAST_APPROVED_BYTES_MAX: number = 32 * 1024 * 1024;
 /** Number of records of issued certificates. */
 export const ISSUED_MAX: number = 262_144;
 /** Number of entries that the CRL of a stable mesh CA is planned for. */

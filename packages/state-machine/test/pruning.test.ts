@@ -1,12 +1,15 @@
 /** The history is pruned, and what guards need outlives it (I15, I17). */
+import { concatBytes, generation } from '@witan/core';
 import { applicationState, prunedUpTo, removalKey, transitionAt } from '@witan/manifest';
 import { bytesOf, draftManifest, edited, testKey, type Edits } from '@witan/manifest/testing';
 import { describe, expect, it } from 'vitest';
-import { REMOVALS, StateMachine } from '../src/index.ts';
+import { LAST_APPROVED_BYTES_MAX, REMOVALS, retainedManifest, StateMachine } from '../src/index.ts';
+import { LAST_APPROVED } from '../src/state/tables/last-approved.ts';
 import { RemovalTable } from '../src/state/tables/removal-table.ts';
 import { useVersion } from '../testing/approvals.ts';
 import {
   applyNext,
+  approvalFor,
   key,
   manifestBytes,
   newState,
@@ -65,6 +68,49 @@ it('keeps a full history whole, and prunes all but the milestones in state versi
   ).toEqual(WITH_BOB);
   // With the default retention, no transition of so short a history may be missing.
   expect(() => restored(state)).toThrow(expect.objectContaining({ code: 'SNAPSHOT_MALFORMED' }));
+});
+
+describe('the last manifest that an owner has approved', () => {
+  const kept = (state: State) => state.sections.get(LAST_APPROVED)?.map((one) => one.generation);
+  function setAs(signer: typeof bob, state: State, manifest = WITH_BOB): void {
+    const approvals = [approvalFor(state, manifest, signer)];
+    const command = setManifest(state, manifest, { requestKey: key(state.appliedIndex), approvals });
+    expect(applyNext(state, command).result.kind).toBe('manifest-set');
+  }
+
+  it('outlives pruning, until the owner approves another or leaves (I17)', () => {
+    let state = copyOf(newState());
+    useVersion(state);
+    grow(state, 4, WITH_BOB);
+    expect(kept(state)).toBeUndefined();
+    setAs(bob, state);
+    grow(state, 84, WITH_BOB);
+    state = copyOf(state);
+    const generations = state.transitions.map(({ transition }) => transition.generation);
+    expect(generations.slice(0, 4)).toEqual([1, 4, 5, 21]);
+    const manifests = [4, 5].map((at) => retainedManifest(state, generation(at)));
+    expect(manifests).toEqual([undefined, WITH_BOB]);
+    setAs(bob, state);
+    expect(kept(state)).toEqual([84]);
+    grow(state, 86);
+    expect(kept(copyOf(state))).toEqual([]);
+  });
+
+  it('adds nothing to a snapshot that an earlier release has to read', () => {
+    const state = newState();
+    useVersion(state, 4);
+    for (const signer of [owner, bob]) setAs(signer, state);
+    expect(kept(state)).toBeUndefined();
+  });
+
+  it('displaces the oldest at the size limit (I10)', () => {
+    const [state, signers] = [newState(), [owner, bob, testKey(), testKey()]];
+    useVersion(state);
+    const spaces = new Uint8Array(LAST_APPROVED_BYTES_MAX / 3).fill(0x20);
+    const manifest = bytesOf(edited(draftManifest(signers), { updateThreshold: 1 }));
+    for (const signer of signers) setAs(signer, state, concatBytes(manifest, spaces));
+    expect(kept(state)).toEqual([3, 2]);
+  });
 });
 
 describe('removals', () => {

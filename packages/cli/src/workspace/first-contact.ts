@@ -3,12 +3,11 @@
  * Coordinators with any history, so only the owners' signatures count (I12).
  */
 import type { ReferenceValues } from '@witan/attestation';
-import { memoryFloorStore } from '@witan/client';
+import { ClientError, memoryFloorStore, type Client } from '@witan/client';
 import type { ClusterId } from '@witan/core';
 import { developmentRootsOf } from '@witan/evidence';
 import { nodeCrypto } from '@witan/keys';
-import { approvalRule, countApprovals } from '@witan/manifest';
-import type { Transition, ValidatedManifest } from '@witan/manifest';
+import { countApprovals, type ValidatedManifest } from '@witan/manifest';
 import { requireVerified } from '../trust/trust.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
@@ -80,18 +79,12 @@ export async function trustByOwnKey(
   const named = namedCluster(options);
   const expected = named === undefined ? {} : { clusterId: named };
   const unpinned = await connect(context, options, claimed, expected, memoryFloorStore());
-  const { transitions } = (await unpinned.getHistory({ recent: true })).history;
-  const last = transitions.findLast(({ approvals }) =>
-    approvals.some(({ ownerFingerprint }) => fingerprints.includes(ownerFingerprint)),
-  );
-  // The manifest before the owner's last approval lists the key.
-  const manifests = last ? await unpinned.getManifests({ from: last.generation - 1 }) : [];
-  const manifest = approvedManifest(transitions, manifests, fingerprints);
-  unpinned.close();
-  const clusterId = named ?? transitions[0]?.clusterId;
-  if (manifest === undefined || clusterId === undefined) {
+  const approved = await approvedState(unpinned, fingerprints).finally(() => unpinned.close());
+  if (approved === undefined) {
     throw new CliError('CLI_CLUSTER_NOT_OWNED', { fields: { keys: fingerprints.join(', ') } });
   }
+  const { manifest } = approved;
+  const clusterId = named ?? approved.clusterId;
   // Whoever has the keys of a simulated TEE can present a trial that the owner once approved (I11).
   if (options.strict === true && named === undefined && isSimulated(manifest)) {
     throw new CliError('CLI_CLUSTER_SIMULATED', { fields: { found: clusterId } });
@@ -111,34 +104,33 @@ function isSimulated({ coordinators, workloads }: ValidatedManifest): boolean {
 }
 
 /**
- * The newest manifest, if one of the keys approved it, or approved an earlier one whose owners and
- * their successors approved all that follow. Being listed as an owner proves nothing.
- *
- * @param transitions a hash-linked history
+ * The active manifest, if one of the keys approved it, or approved an earlier one whose owners or
+ * their successors did. Being listed as an owner proves nothing.
  */
-export function approvedManifest(
-  transitions: readonly Transition[],
-  manifests: readonly ValidatedManifest[],
+async function approvedState(
+  client: Client,
   fingerprints: readonly string[],
-): ValidatedManifest | undefined {
-  const byDigest = new Map(manifests.map((one) => [one.digest, one]));
-  const own = manifests
-    .flatMap(({ owners }) => owners)
-    .filter(({ fingerprint }) => fingerprints.includes(fingerprint));
-  const mine = { owners: [...new Map(own.map((one) => [one.fingerprint, one])).values()] };
-  const start = transitions.findLastIndex(
-    (one) => countApprovals({ ...mine, threshold: 1 }, one, nodeCrypto) > 0,
+): Promise<{ readonly clusterId: ClusterId; readonly manifest: ValidatedManifest } | undefined> {
+  const { transitions } = (await client.getHistory({ recent: true })).history;
+  const at = transitions.findLastIndex(({ approvals }) =>
+    approvals.some(({ ownerFingerprint }) => fingerprints.includes(ownerFingerprint)),
   );
-  const [first, ...later] = start === -1 ? [] : transitions.slice(start);
-  // No hash links the transitions across a gap.
-  if (first && transitions.at(-1)?.generation !== first.generation + later.length) return undefined;
-  let trusted = first && byDigest.get(first.manifestDigest);
-  for (const transition of later) {
-    if (trusted === undefined) return undefined;
-    const { role, threshold } = approvalRule(trusted);
-    const owners = trusted.owners.filter(({ roles }) => roles.includes(role));
-    const count = countApprovals({ owners, threshold }, transition, nodeCrypto);
-    trusted = count >= Math.max(1, threshold) ? byDigest.get(transition.manifestDigest) : undefined;
+  const last = transitions[at];
+  // The key has signed the predecessor's hash. Without that link, the host chooses the position.
+  if (last?.generation !== (transitions[at - 1]?.generation ?? 0) + 1) return undefined;
+  // If the owner has left with this update, only the manifest before it lists the key.
+  const manifests = await client.getManifests({ from: last.generation - 1, to: last.generation });
+  const start = manifests.find(({ digest }) => digest === last.manifestDigest);
+  const owners = manifests
+    .flatMap((one) => one.owners)
+    .filter(({ fingerprint }) => fingerprints.includes(fingerprint));
+  if (!start || countApprovals({ owners, threshold: 1 }, last, nodeCrypto) === 0) return undefined;
+  const { clusterId } = last;
+  if (last === transitions.at(-1)) return { clusterId, manifest: start };
+  try {
+    return { clusterId, manifest: await client.getApprovedSuccessor(last, start) };
+  } catch (error) {
+    if (error instanceof ClientError && error.code === 'CLIENT_HISTORY_UNAPPROVED') return undefined;
+    throw error;
   }
-  return trusted;
 }

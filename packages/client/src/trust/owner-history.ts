@@ -38,6 +38,8 @@ const WITH_MANIFESTS = 65;
 /** What a transition says about its manifest. */
 type Named = Pick<Transition, 'generation' | 'manifestDigest'>;
 
+type WireRecord = GetHistoryResponse['records'][number];
+
 interface HistoryRecord {
   readonly transition: Transition;
   /** Possibly compressed; empty if it was not requested, or is not retained. */
@@ -55,11 +57,10 @@ export async function followOwners(
   known: Approved,
   ask: AskPage,
   crypto: Crypto,
-  presented?: GetHistoryResponse['records'][number],
+  presented?: WireRecord,
 ): Promise<Approved> {
-  const newest = presented
-    ? { ...presented, transition: transitionFromWire(presented.transition).transition }
-    : await newestRecord(ask);
+  const wire = presented ?? (await newestRecord(ask));
+  const newest = { ...wire, transition: transitionFromWire(wire.transition).transition };
   const { clusterId, generation } = newest.transition;
   if (generation > GENERATION_MAX) {
     throw unapproved(generation, `at most ${GENERATION_MAX} generations`, 'more');
@@ -179,14 +180,13 @@ export async function approversAt(
   return approvers;
 }
 
-async function newestRecord(ask: AskPage): Promise<HistoryRecord> {
+/** The record that the peer presents as its newest, unverified. */
+export async function newestRecord(ask: AskPage): Promise<WireRecord> {
   const { highWaterMark } = await ask(GENERATION_MAX + 1, GENERATION_MAX + 1, false);
   const generation = Math.min(markFromWire(highWaterMark).mark.generation, GENERATION_MAX);
   const [record] = (await ask(generation, generation, true)).records;
   const { transition } = transitionFromWire(record?.transition);
-  if (record !== undefined && transition.generation === generation) {
-    return { transition, manifest: record.manifest };
-  }
+  if (record !== undefined && transition.generation === generation) return record;
   throw unapproved(generation, 'its transition', `generation ${transition.generation}`);
 }
 

@@ -32,6 +32,7 @@ import { Seeds } from './tables/seeds.ts';
 import { Versions } from './commands/versions.ts';
 import type { StateView } from './view.ts';
 import { VolumeTable } from './tables/volume-table.ts';
+import { LAST_APPROVED } from './tables/last-approved.ts';
 import { REMOVALS } from './tables/removal-table.ts';
 
 /** The snapshot format with imported secrets, and a flag for the volume table. */
@@ -109,7 +110,7 @@ function* readParts(
     throw new StateMachineError('STATE_VERSION_UNKNOWN', fields);
   }
   const known = COMMAND_TYPES.flatMap(({ section }) => section ?? []);
-  yield* sections.read(reader, [REVISIONS, REMOVALS, AUDIT_ARCHIVE, ...known]);
+  yield* sections.read(reader, [REVISIONS, REMOVALS, LAST_APPROVED, AUDIT_ARCHIVE, ...known]);
   sections.table(VOLUMES).forgottenUpTo = sections.get(FORGOTTEN_VOLUMES) ?? 0;
   return { ...parts, versions, sections };
 }

@@ -41,6 +41,7 @@ import type { StateView } from '../view.ts';
 import { REQUEST_KEY } from '../../encoding/request-key.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
 import { updateCertificates } from '../certificates/update.ts';
+import { LAST_APPROVED, lastApprovedAfter } from '../tables/last-approved.ts';
 import { milestonesOf } from '../tables/milestones.ts';
 import { REMOVALS } from '../tables/removal-table.ts';
 
@@ -128,6 +129,7 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
     if ('kind' in next) return next;
     const { generation, timeMs } = next.signed.transition;
     const ownerChanges = ownerChangesAfter(context.view, generation, next.manifest);
+    const lastApproved = lastApprovedAfter(context.view, next);
     const endsGrants = changesOwners(context.view.manifest, next.manifest);
     return {
       result: { kind: 'manifest-set', generation, transitionHash: next.head },
@@ -142,6 +144,7 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
         }
         updateCertificates(state, context.view, next, (one) => ledger.append(one));
         if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
+        if (lastApproved !== undefined) sections.set(LAST_APPROVED, lastApproved);
         ledger.prune(() => milestonesOf(context.view));
         unrenewed.forget();
         proposals.clear();

@@ -1,7 +1,9 @@
-/** Decides which transitions outlive pruning. See docs/operate/history.md. */
+/** Decides which transitions and manifests outlive pruning. See docs/operate/history.md. */
+import type { Generation } from '@witan/core';
 import { TRANSITIONS_KEPT, TRANSITIONS_MAX } from '@witan/manifest';
 import type { StateView } from '../view.ts';
-import { OWNER_CHANGES } from './owner-changes.ts';
+import { LAST_APPROVED } from './last-approved.ts';
+import { OWNER_CHANGES, type RetainedManifest } from './owner-changes.ts';
 
 /** Must be the same on every replica. */
 export interface HistoryRetention {
@@ -17,17 +19,31 @@ export const HISTORY_RETENTION: HistoryRetention = {
 };
 
 /**
- * The generations that verifiers need at any age (I6, I7, I12). An owner change comes with its
- * predecessor, because owners sign only that hash, which proves the position of the change.
+ * The generations that verifiers need at any age (I6, I7, I12). A retained manifest comes with its
+ * predecessor, because owners sign only that hash, which proves its position.
  */
 export function milestonesOf(
   view: Pick<StateView, 'sections' | 'recoveries' | 'historyKeys'>,
 ): ReadonlySet<number> {
-  const changes = view.sections.get(OWNER_CHANGES) ?? [];
   return new Set([
     1,
-    ...changes.flatMap(({ generation }) => [generation - 1, generation]),
+    ...olderManifests(view).flatMap(({ generation }) => [generation - 1, generation]),
     ...view.recoveries.map(({ recovery }) => recovery.from.generation),
     ...(view.historyKeys?.links ?? []).map(({ generation }) => generation),
   ]);
+}
+
+/** The manifest of a generation, if it is one of the latest or is retained at any age. */
+export function retainedManifest(
+  view: Pick<StateView, 'manifestBytes' | 'sections'>,
+  generation: Generation,
+): Uint8Array | undefined {
+  return (
+    view.manifestBytes(generation) ??
+    olderManifests(view).find((one) => one.generation === generation)?.manifest
+  );
+}
+
+function olderManifests({ sections }: Pick<StateView, 'sections'>): readonly RetainedManifest[] {
+  return [...(sections.get(OWNER_CHANGES) ?? []), ...(sections.get(LAST_APPROVED) ?? [])];
 }
