@@ -33,9 +33,9 @@ const ERRORS = {
   APPROVAL_ALGORITHM_UNFIT:
     'approval algorithm does not match the owner’s key; sign with ES256, ES384, PS256 or Ed25519, as the error says',
   APPROVAL_EXPIRED:
-    'approval has expired; sign again, and check for clock skew if it was just created',
+    'approval has expired; sign again, and if it was just created, correct the clock or set WITAN_CLOCK_OFFSET_MINUTES',
   APPROVAL_EXPIRY_TOO_FAR:
-    'approval expires more than 30 days from now; choose an earlier expiry, or check for clock skew',
+    'approval expires more than 30 days from now; choose an earlier expiry, correct the clock, or set WITAN_CLOCK_OFFSET_MINUTES',
   APPROVAL_SIGNATURE_INVALID: 'approval has an invalid signature; sign these exact bytes again',
   APPROVALS_TOO_FEW:
     'fewer owners approved than the active manifest requires; collect the missing approvals',

@@ -73,7 +73,7 @@ async function must(...argv: readonly string[]): Promise<string> {
 async function readerOf(...names: readonly string[]): Promise<Reader> {
   const deployment = await client.getDeployment();
   if (deployment.kind !== 'settled') throw new Error('the cluster has a manifest');
-  const context = { pinned: {} } as CommandContext;
+  const context = { env: {}, pinned: {} } as CommandContext;
   return { context, client, deployment, signers: await openSigners(context, names.map(keyOf)) };
 }
 

@@ -11,7 +11,7 @@ import { CliError } from '../errors.ts';
 import { storedKeys } from '../workspace/stored.ts';
 import type { Change } from './change.ts';
 import { secondsOf, signAs, summaryPathOf, type Signed, type SigningOptions } from './signing.ts';
-import { allowingForSkew } from '../checks/clocks.ts';
+import { allowingForSkew, clockOffset } from '../checks/clocks.ts';
 
 /** Options shared by these commands. */
 export interface CollectOptions extends Omit<SigningOptions, 'key'>, ClusterOptions {
@@ -74,8 +74,7 @@ export async function collect(
   }
   const signers = await openSigners(context, ownerKey);
   const keys = ownersOf(signers, active, { action, othersFollow: propose });
-  const usual = propose ? secondsOf(WAITING) : allowingForSkew(context, secondsOf(AT_ONCE));
-  const seconds = expiresIn === undefined ? usual : secondsOf(expiresIn);
+  const seconds = propose || expiresIn !== undefined ? clockOffset(context) + secondsOf(expiresIn ?? WAITING) : allowingForSkew(context, secondsOf(AT_ONCE));
   const approvals = await approveWith(keys, content, seconds);
   const names = keys.map(({ name }) => name);
   return { kind: propose ? 'one-by-one' : 'together', approvals, names };

@@ -17,6 +17,7 @@ import {
   type Owner,
   type ValidatedManifest,
 } from '@witan/manifest';
+import { clockOffset } from '../checks/clocks.ts';
 import type { CommandContext } from '../context.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { readInput, readNormalized, refuseExisting, writeOutput } from '../files.ts';
@@ -110,7 +111,7 @@ async function signHere(
   if (owner === undefined || !mayApprove(owner, active, what)) {
     throw notAnOwner(path, active, what, found);
   }
-  const signature = await signer.sign(headerFor(owner, options, what), what.content);
+  const signature = await signer.sign(headerFor(context, owner, options, what), what.content);
   return { kind: 'signed', owner, approval: { ownerFingerprint: found, signature } };
 }
 
@@ -140,11 +141,11 @@ function notAnOwner(
   return new CliError('CLI_KEY_NOT_AN_OWNER', message, { fields, nearest });
 }
 
-function headerFor(owner: Owner, options: SigningOptions, { use, usual }: ToSign): ApprovalHeader {
+function headerFor(context: CommandContext, owner: Owner, options: SigningOptions, { use, usual }: ToSign): ApprovalHeader {
   const seconds = secondsOf(options.expiresIn ?? usual?.(owner) ?? '7d');
   return {
     algorithm: jwsAlgorithmOf(owner.keyKind),
-    expiresSeconds: Math.floor(Date.now() / 1000) + seconds,
+    expiresSeconds: Math.floor(Date.now() / 1000) + clockOffset(context) + seconds,
     owner: owner.fingerprint,
     use,
   };
@@ -156,13 +157,13 @@ export function summaryPathOf(prepared: string): string {
 }
 
 async function prepareAt(
-  { printer }: CommandContext,
+  context: CommandContext,
   path: string,
   owner: Owner,
   options: SigningOptions,
   what: ToSign,
 ): Promise<Signed> {
-  const header = headerFor(owner, options, what);
+  const header = headerFor(context, owner, options, what);
   const summaryPath = summaryPathOf(path);
   await refuseExisting([path, summaryPath]);
   const until = new Date(header.expiresSeconds * 1000).toISOString();
@@ -172,7 +173,7 @@ async function prepareAt(
     `The signature is valid until ${until}.\n\n` +
     `Sign the bytes of ${path}, for example:\n  ${hint}\n`;
   await writeOutput({ path, content: signingInput(header, what.content) });
-  if (path === STANDARD_STREAM) printer.note(summary);
+  if (path === STANDARD_STREAM) context.printer.note(summary);
   else await writeOutput({ path: summaryPath, content: summary });
   return { kind: 'prepared', path, owner };
 }

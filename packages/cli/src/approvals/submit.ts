@@ -8,7 +8,7 @@ import { isSameIn, partOf } from '../applications/parts.ts';
 import type { Plan, Target } from '../applications/plan.ts';
 import { reviewOfChange } from '../applications/review.ts';
 import { warnOfRefusingPods } from '../trust/binding-files.ts';
-import { allowingForSkew, noteClocks } from '../checks/clocks.ts';
+import { allowingForSkew, clockOffset, noteClocks } from '../checks/clocks.ts';
 import { rehearse } from '../checks/dry-run.ts';
 import { checkGiven, readApprovals, refuseTooFew } from '../checks/given-approvals.ts';
 import type { ApprovalFile } from '../checks/given-approvals.ts';
@@ -228,7 +228,7 @@ async function signAndSend(
   const others = checkGiven(given, change.content, active, before === undefined);
   const names = [...new Set([...keys, ...others].map(({ name }) => name))];
   const waits = options.propose === true && before && names.length < active.updateThreshold;
-  const seconds = waits ? secondsOf(WAITING) : allowingForSkew(context, secondsOf('1h'));
+  const seconds = waits ? clockOffset(context) + secondsOf(WAITING) : allowingForSkew(context, secondsOf('1h'));
   const own = await approveWith(keys, change.content, seconds);
   const approvals = onePerOwner([...own, ...others.map(({ approval }) => approval)]);
   const owners = approvals.map(({ ownerFingerprint }) => ownerFingerprint);

@@ -9,6 +9,7 @@ let hardware: Hardware;
 let fixture: Fixture;
 let desk: Desk;
 let bobPem = '';
+let env: Record<string, string>;
 const HOUR_MS = 3_600_000;
 
 beforeAll(() => {
@@ -16,6 +17,7 @@ beforeAll(() => {
 }, 60_000);
 
 beforeEach(async () => {
+  env = {};
   desk = await Desk.open();
   fixture = new Fixture(hardware);
   await fixture.start();
@@ -44,7 +46,7 @@ function pemOf({ pair }: ReturnType<typeof makeOwner>): string {
 
 function witan(...argv: readonly string[]): Promise<Said> {
   const endpoints = fixture.replicas.map(({ address }) => address).join(',');
-  return desk.witan([...argv, '--endpoint', endpoints, '--json']);
+  return desk.witan([...argv, '--endpoint', endpoints, '--json'], {}, env);
 }
 
 function approve(manifest: string, ...more: readonly string[]): Promise<Said> {
@@ -168,6 +170,24 @@ describe('clocks that are far apart', () => {
     expect((await set('first.json', ...keys())).code).toBe(0);
     fixture.cluster.clockAheadMs = 30 * 24 * HOUR_MS;
     expect((await set('next.json', ...keys())).stdout).toContain('APPROVAL_EXPIRED');
+  });
+
+  it.each([60, -3650])('lock out no owner who sets the printed offset: %d days', async (days) => {
+    expect((await set('first.json', ...keys())).code).toBe(0);
+    fixture.cluster.clockAheadMs = days * 24 * HOUR_MS;
+    const { stderr } = await set('next.json', ...keys(), '--dry-run');
+    env = { WITAN_CLOCK_OFFSET_MINUTES: /OFFSET_MINUTES=(-?\d+)/.exec(stderr)?.[1] ?? '' };
+    expect(await set('next.json', ...(await signApart('next.json')))).toMatchObject({ code: 0 });
+    await desk.write('third.json', `${await desk.read('next.json')} `);
+    expect(await set('third.json', ...keys())).toMatchObject({ code: 0 });
+    expect(fixture.cluster.manifests).toHaveLength(3);
+  });
+
+  it('take only an offset in minutes', async () => {
+    for (const offset of ['60d', '1e3', '-999999999']) {
+      env = { WITAN_CLOCK_OFFSET_MINUTES: offset };
+      expect(codeOf(await set('first.json', ...keys()))).toBe('CLI_USAGE');
+    }
   });
 
   it('are no matter within a few minutes', async () => {

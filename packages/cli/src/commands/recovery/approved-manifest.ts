@@ -14,6 +14,7 @@ import {
 import { refuseDropping } from '../../applications/merge.ts';
 import { describeDiff } from '../../approvals/changes.ts';
 import { secondsOf, signAs } from '../../approvals/signing.ts';
+import { clockOffset } from '../../checks/clocks.ts';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { openSigner } from '../../owner-keys/signer.ts';
@@ -88,7 +89,7 @@ async function signUnchecked(
   content: Uint8Array,
 ): Promise<Approval> {
   const { fingerprint: owner, kind, sign } = await openSigner(context, key);
-  const expiresSeconds = Math.floor(Date.now() / 1000) + secondsOf('7d');
+  const expiresSeconds = Math.floor(Date.now() / 1000) + clockOffset(context) + secondsOf('7d');
   const header = { algorithm: jwsAlgorithmOf(kind), expiresSeconds, owner };
   const signature = await sign({ ...header, use: 'witan-approval+jws' }, content);
   return { ownerFingerprint: owner, signature };
