@@ -148,7 +148,7 @@ const USAGE_ERRORS = {
   CLI_SEED_COMMITMENT_DIFFERS:
     "the cluster's next seed does not match the given commitment; compare the commitment in witan rotate status with the other owners",
   CLI_MESH_CA_INCOMPLETE:
-    'a mesh CA has lost records, so this update would also lock out the pods of other applications until they renew or restart; first run the steps of witan rotate mesh-ca, or set WITAN_STRAND_OLD_PODS=true if the update cannot wait',
+    'a mesh CA has lost records, so this update would also lock out the pods of other applications until they renew or restart; first run the steps of witan rotate mesh-ca, or set WITAN_LOCK_OUT_OTHER_APPLICATIONS=true if the update cannot wait',
   CLI_PODS_TOO_OLD:
     'running pods of version 0.3.0 or earlier cannot follow a seed rotation under this manifest, and would stop renewing; deploy these workloads with this version and retry five minutes later, or pass --strand-old-pods and replace their pods afterwards',
   CLI_SEED_NOT_PREPARED:

@@ -14,7 +14,7 @@ export function refuseDroppedCrl(
   next: ValidatedManifest,
 ): void {
   if (deployment.kind === 'founded' || deployment.meshCaLostRecords !== true) return;
-  if (context.env['WITAN_STRAND_OLD_PODS'] === 'true') return;
+  if (context.env['WITAN_LOCK_OUT_OTHER_APPLICATIONS'] === 'true') return;
   const { manifest: active } = deployment;
   const revoked = [...withdrawnWorkloads(active, next), ...narrowedWorkloads(active, next)];
   const changed = new Set(revoked.map((name) => active.workloads.get(name)?.application));

@@ -21,7 +21,8 @@ function manifestOf(changes: Readonly<Record<string, object>>): object {
 
 function update(next: Readonly<Record<string, object>>, consent = '', isLost = true): Proposed {
   return {
-    context: { env: { WITAN_STRAND_OLD_PODS: consent } },
+    // Consent to another loss must not count.
+    context: { env: { WITAN_STRAND_OLD_PODS: 'true', WITAN_LOCK_OUT_OTHER_APPLICATIONS: consent } },
     deployment: { meshCaLostRecords: isLost, manifest: manifestOf({ web: {}, db: {} }) },
     manifest: manifestOf(next),
   } as unknown as Proposed;
