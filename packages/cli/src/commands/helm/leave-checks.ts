@@ -1,7 +1,6 @@
 /** What a release and other applications would lose with `witan helm leave` (I16). */
 import type { ValidatedManifest } from '@witan/manifest';
-import { withRevisions } from '../../applications/merge.ts';
-import { NO_PART, partOf, type Part } from '../../applications/parts.ts';
+import { partOf, type Part } from '../../applications/parts.ts';
 import { CliError } from '../../errors.ts';
 import { callsOf } from '../../protections/mesh.ts';
 import type { Revision } from '../../revisions/revision.ts';
@@ -10,6 +9,7 @@ import { namesIn } from '../../rollout/secrets.ts';
 import { refuseWeakenings, type Weakening } from '../../rollout/weakening.ts';
 import { isPlaceholder, liveValues } from './held.ts';
 import type { ReleaseJob } from './release.ts';
+import { requireRemovable } from './uninstall.ts';
 
 /** What only an attested pod gets, by its field in the manifest. */
 const NOT_PORTABLE = {
@@ -40,8 +40,7 @@ export async function refuseLosses(
   }));
   refuseWeakenings([...lostGrants(part), ...lostCalls(manifest, part), ...values], options);
   refuseExposingShared(manifest, application, [...secrets.keys()], options.exposeSecret);
-  // Another application's rules can prevent the removal, which must not fail after Helm's part.
-  withRevisions(manifest, application, { part: NO_PART, list: undefined });
+  requireRemovable(session, application);
   const used = [...part.workloads.values()].flatMap((one) => namesIn(one, 'importedSecrets'));
   const foreign = [...new Set(used)].filter((name) => isSecretKey(name) && !secrets.has(name));
   const live = await liveValues(job, foreign);

@@ -5,8 +5,9 @@ import { withRevisions } from '../../applications/merge.ts';
 import { applicationsOf, NO_PART } from '../../applications/parts.ts';
 import { removeApplication } from '../../approvals/application-update.ts';
 import { requirePurging } from '../../approvals/purge.ts';
+import { refuseDroppedCrl } from '../../checks/lost-records.ts';
 import type { CommandContext } from '../../context.ts';
-import { requireApproved, signingOptions, withReader, writeActive } from '../../rollout/session.ts';
+import { requireApproved, signingOptions, withReader, writeActive, type Session } from '../../rollout/session.ts';
 import { CliError } from '../../errors.ts';
 import { onlyInRevisions, type Recorded } from '../../revisions/held-values.ts';
 import { writeOutput } from '../../files.ts';
@@ -58,15 +59,24 @@ export async function helmUninstall(
     });
     if (last === undefined && application === undefined && !isOn(given, '--ignore-not-found'))
       throw notFound(job);
-    // Another application's rules can prevent the removal, which must not fail after Helm's part.
-    if (session.active !== undefined && application !== undefined)
-      withRevisions(session.active.manifest, application, { part: NO_PART, list: undefined });
+    if (application !== undefined) requireRemovable(session, application);
     if (!isDryRun && application !== undefined) await writeOutput({ path, content: application });
     if (last !== undefined && !isDryRun && !(last.status === 'uninstalled' && unfinished))
       await helm.show(['uninstall', release, job.timeout, ...wordsOf(given.flags)]);
     await removeRelease(job, application, keepsHistory);
     if (!isDryRun) await rm(path, { force: true });
   });
+}
+
+/**
+ * Other applications can prevent the removal, which must not fail after Helm's part (I16).
+ *
+ * @throws CliError
+ */
+export function requireRemovable({ steps, active }: Session, application: string): void {
+  if (active === undefined) return;
+  const next = withRevisions(active.manifest, application, { part: NO_PART, list: undefined });
+  refuseDroppedCrl({ context: steps.context, deployment: active }, next);
 }
 
 /** Only current values outlast an application, but a claim may need those of a failed upgrade. */
