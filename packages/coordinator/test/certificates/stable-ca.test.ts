@@ -1,7 +1,7 @@
 /** When the mesh CA stays, and what an update revokes under it (I17). */
 import { X509Certificate } from 'node:crypto';
 import { fromUtf8 } from '@witan/core';
-import { generationOfSerial } from '@witan/manifest';
+import { generationOfSerial, narrowedWorkloads } from '@witan/manifest';
 import { MANIFESTS_KEPT_MAX } from '@witan/state-machine';
 import { expect, it, vi } from 'vitest';
 import { trustOf } from '../../src/services/trust/trust.ts';
@@ -107,6 +107,15 @@ it('revokes lost names and ordinals for good, and nothing else', async () => {
     'revoked',
     'valid',
   ]);
+});
+
+it('revokes an ordinal that loses its name between two that keep theirs', async () => {
+  const pki = await founded({ db: { ordinals: { count: 3, dnsNames: ['db-{ordinal}'] } } });
+  const before = pki.machine.manifest ?? expect.fail();
+  const chains = [await pki.certify('db', 0), await pki.certify('db', 1)];
+  await pki.update({ db: { dnsNames: ['db-0', 'db-2'], ordinals: { count: 3 } } });
+  expect(pki.verdicts(...chains)).toEqual(['valid', 'revoked']);
+  expect(narrowedWorkloads(before, pki.machine.manifest ?? before)).toEqual(['db']);
 });
 
 it('tells proxies from which generation their peers are valid', async () => {

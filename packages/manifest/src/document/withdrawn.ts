@@ -36,7 +36,7 @@ export function losesNames(before: Names, after: Names, ordinal?: number): boole
   return ![...dnsNamesOf(before, ordinal), ...before.ipAddresses].every((one) => kept.has(one));
 }
 
-/** Workloads that stay, and of which any pod loses a name or its ordinal. */
+/** Workloads that stay, and of which a pod may lose a name or its ordinal. */
 export function narrowedWorkloads(
   before: Pick<ManifestContent, 'workloads'>,
   after: Pick<ManifestContent, 'workloads'>,
@@ -45,9 +45,11 @@ export function narrowedWorkloads(
   for (const now of after.workloads.values()) {
     const then = before.workloads.get(now.name);
     if (then === undefined || then.text === now.text) continue;
-    const { start, count } = then.ordinals;
+    const { start, count, dnsNames } = then.ordinals;
     const pods = [undefined, start, start + count - 1];
-    if (pods.some((ordinal) => losesNames(then, now, ordinal))) narrowed.push(now.name);
+    // Other names can replace a template for the first and the last ordinal alone.
+    const losesTemplate = count > 2 && dnsNames.some((one) => !now.ordinals.dnsNames.includes(one));
+    if (losesTemplate || pods.some((one) => losesNames(then, now, one))) narrowed.push(now.name);
   }
   return narrowed;
 }

@@ -80,7 +80,7 @@ function revoke(state: MutableState, before: ValidatedManifest, next: NewGenerat
     if (workloads.has(name)) table.validFrom.set(name, generation);
     else table.validFrom.delete(name);
   }
-  revokeLostNames(state, before, next);
+  revokeLostNames(state, before, next, narrowed);
   if (next.withdrawn.length + narrowed.length > 0) table.distrustIncomplete();
 }
 
@@ -88,18 +88,11 @@ function revokeLostNames(
   { sections, issued, volumes, lifecycle }: MutableState,
   before: ValidatedManifest,
   { manifest, signed }: NewGeneration,
+  narrowed: readonly string[],
 ): void {
   const { lostNames, validFrom } = sections.table(CERTIFICATES);
   const { generation, timeMs } = signed.transition;
-  const changed = new Map(
-    [...manifest.workloads].filter(([name, now]) => {
-      const then = before.workloads.get(name);
-      if (then === undefined || then.text === now.text) return false;
-      return (
-        losesNames(then, now) || JSON.stringify(then.ordinals) !== JSON.stringify(now.ordinals)
-      );
-    }),
-  );
+  const changed = new Map(narrowed.map((name) => [name, manifest.workloads.get(name)]));
   if (changed.size === 0) return;
   const { size } = lostNames;
   for (const { workload, serial } of issued.values()) {
