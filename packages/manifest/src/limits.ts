@@ -86,6 +86,12 @@ export const CERTIFICATE_LIFETIME_SECONDS_MAX: number = 30 * 24 * 60 * 60;
 export const CERTIFICATE_LIFETIME_SECONDS_DEFAULT: number = 24 * 60 * 60;
 /** The default under a stable mesh CA. */
 export const STABLE_CA_LIFETIME_SECONDS_DEFAULT: number = 7 * 24 * 60 * 60;
+/** Number of latest manifests whose content is stored. */
+export const MANIFESTS_KEPT_MAX: number = 64;
+/** Total size of stored manifests. Holds `MANIFESTS_KEPT_MAX` of the first release's largest. */
+export const MANIFESTS_KEPT_BYTES_MAX: number = 128 * 1024 * 1024;
+/** The state version from which old rotation steps, slot changes and deleted names are pruned. */
+export const PRUNING_SINCE: number = 5;
 /** The last generation that releases up to 0.3.0 accept. A longer history is pruned. */
 export const TRANSITIONS_MAX: number = 65_536;
 /** The generations before that one which are kept for replacing pods of those releases. */

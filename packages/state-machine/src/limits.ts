@@ -5,14 +5,12 @@ import {
   RECOVERY_HEADER_BYTES_MAX,
 } from '@witan/manifest';
 
+export { MANIFESTS_KEPT_BYTES_MAX, MANIFESTS_KEPT_MAX, PRUNING_SINCE } from '@witan/manifest';
+
 /** Length of a request key in bytes. */
 export const REQUEST_KEY_BYTES: number = 16;
 /** Number of request keys whose results are stored. The oldest by log index is evicted first. */
 export const REQUESTS_MAX: number = 65_536;
-/** Number of latest manifests whose content is stored. */
-export const MANIFESTS_KEPT_MAX: number = 64;
-/** Total size of stored manifests. Holds `MANIFESTS_KEPT_MAX` of the first release's largest. */
-export const MANIFESTS_KEPT_BYTES_MAX: number = 128 * 1024 * 1024;
 /** Number of recorded removals of each kind. The oldest is evicted first. */
 export const REMOVALS_KEPT_MAX: number = 16_384;
 /** Number of manifests that are also stored because they changed who may approve updates. */
@@ -46,8 +44,6 @@ export const SERIAL_BYTES: number = 16;
 export const CERTIFICATE_BYTES_MAX: number = 16 * 1024;
 /** Size of a DER SubjectPublicKeyInfo. */
 export const PUBLIC_KEY_BYTES_MAX: number = 1024;
-/** The state version from which old rotation steps, slot changes and deleted names are pruned. */
-export const PRUNING_SINCE: number = 5;
 /** Records of deleted secrets, and of erased volumes, that stay while their table has room. */
 export const DELETED_KEPT_MAX: number = 1024;
 /** Number of secrets and CAs whose versions come from pruned rotation steps. */

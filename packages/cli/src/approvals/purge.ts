@@ -1,6 +1,6 @@
 /** Deletes unused values, volumes and transit keys. Only `--delete-data` leads here (I16). */
 import { ClientError, type ApproveResult, type Client } from '@witan/client';
-import { itemText, PURGE_ITEMS_MAX, type UnusedItem } from '@witan/manifest';
+import { itemText, PURGE_ITEMS_MAX, type UnusedItem, PRUNING_SINCE } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { trusted } from '../trust/trust.ts';
@@ -10,9 +10,6 @@ import type { Updated, UpdateOptions } from './submit.ts';
 
 /** Updates of other applications that may come between signing and sending. */
 const CONFLICTS_MAX = 128;
-
-/** The first state version that can purge. */
-const PURGING_SINCE = 5;
 
 /** A change after which the owners have to act again. */
 interface Unfinished {
@@ -52,7 +49,7 @@ export async function purgeItems(
 /** Call this before anything is removed. @throws CliError CLI_USAGE; ClientError */
 export async function requirePurging(client: Client): Promise<void> {
   const { versionInUse, members } = await client.getMembers();
-  const old = members.filter(({ version }) => Math.max(version, versionInUse) < PURGING_SINCE);
+  const old = members.filter(({ version }) => Math.max(version, versionInUse) < PRUNING_SINCE);
   if (old.length === 0) return;
   const message =
     'these Coordinators are unreachable or too old to delete data; run witan upgrade, or omit ' +

@@ -1,6 +1,6 @@
 /** What the cluster knows about earlier removals, for the checks against stale files (I15). */
 import type { Client, Removals, SettledDeployment } from '@witan/client';
-import type { RemovalKind } from '@witan/manifest';
+import { MANIFESTS_KEPT_BYTES_MAX, MANIFESTS_KEPT_MAX, type RemovalKind } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 
 /** A cluster that has a manifest. */
@@ -12,10 +12,6 @@ export interface Asked {
 
 /** Bounds the time of a check that reads earlier manifests. */
 export const SEARCHED_MAX: number = 256;
-
-/** The number of manifests that a cluster retains, unless they are very large. */
-const RETAINED = 64;
-const RETAINED_BYTES = 128 * 1024 * 1024;
 
 const notified = new WeakSet<Client>();
 
@@ -34,8 +30,8 @@ export async function removalsOf(
   // The first manifest removes nothing.
   if (unknownUpTo <= 1 || ids.every((id) => found.has(id))) return { found, needsSearch: false };
   const { generation } = deployment.mark;
-  const fitting = Math.floor(RETAINED_BYTES / deployment.manifest.bytes.byteLength);
-  const unchecked = Math.min(unknownUpTo, generation - Math.min(RETAINED, fitting) + 1);
+  const fitting = Math.floor(MANIFESTS_KEPT_BYTES_MAX / deployment.manifest.bytes.byteLength);
+  const unchecked = Math.min(unknownUpTo, generation - Math.min(MANIFESTS_KEPT_MAX, fitting) + 1);
   if (unchecked > 1 && !notified.has(client)) {
     notified.add(client);
     context.printer.note(

@@ -11,6 +11,7 @@ import {
   manifestDigest,
   transitionHash,
   GENERATION_MAX,
+  MANIFESTS_KEPT_MAX,
   TRANSITIONS_KEPT,
   type Checkpoint,
   type Transition,
@@ -33,7 +34,7 @@ export type AskPage = (
 /** Over a longer distance, the transitions in between are not fetched, and may be pruned. */
 const LINKED_MAX = TRANSITIONS_KEPT / 2;
 /** The transitions whose manifests a cluster retains, and the one before them. */
-const WITH_MANIFESTS = 65;
+const WITH_MANIFESTS = MANIFESTS_KEPT_MAX + 1;
 
 /** What a transition says about its manifest. */
 type Named = Pick<Transition, 'generation' | 'manifestDigest'>;

@@ -48,8 +48,6 @@ const CLOCK_SKEW_MS = 5 * 60_000;
 /** The holders of one ordinal's volumes share this part of the quota: 4,096 certificates. */
 const HOLDER_QUOTA_DIVISOR = 64;
 
-const MIGRATION_RETRY_MS = 60_000;
-
 /** A command records 64 bytes of a measurement at most; none is longer. */
 const MEASUREMENT_HEX_MAX = 128;
 
@@ -194,22 +192,11 @@ async function prepareIssue(
     if (isOrdinalFull(view, operation, holderMax, nowMs)) return holderMax;
     return reachedQuota(view, operation.workload, nowMs, options.issuedMax);
   };
-  if (isCrowded(view) && view.versions.inUse < CERTIFICATES_SINCE) offerMigration(options);
   if (limitReached() !== undefined) await options.confirm();
   const expected = limitReached();
   return expected === undefined
     ? preparePlain(operation, () => identityCommand(operation, options), options)
     : answered(options, { kind: 'issued-full', expected });
-}
-
-/** When each state was last offered the migration, by the leader's clock. */
-const offeredAtMs = new WeakMap<object, number>();
-
-/** No certificate waits for this. It fails while a member is too old, and is repeated later. */
-function offerMigration({ view, clock, require }: PreparerOptions): void {
-  if (Math.abs(clock.now() - (offeredAtMs.get(view) ?? 0)) < MIGRATION_RETRY_MS) return;
-  offeredAtMs.set(view, clock.now());
-  require(CERTIFICATES_SINCE).catch(() => undefined);
 }
 
 /**
@@ -366,6 +353,7 @@ async function commandParts(
   });
   const historyKey = deriveHistorySigningKey(activeStateOf(options), clusterId);
   const isFirst = view.generation === 0;
+  // Even under a stable CA: a command that is applied before this one can force a new CA.
   const certificates = createCertificates(options, transition, isSimulated(manifest));
   return {
     ...operation,

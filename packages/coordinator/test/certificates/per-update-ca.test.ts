@@ -1,6 +1,6 @@
 /** A cluster from before state version 5, which keeps a mesh CA for each update (I17). */
 import { finishSlices } from '@witan/core';
-import { MANIFESTS_KEPT_MAX, type StateView } from '@witan/state-machine';
+import { isPruningDue, MANIFESTS_KEPT_MAX, type StateView } from '@witan/state-machine';
 import { expect, it } from 'vitest';
 import { ClusterRevocations } from '../../src/services/trust/revocations.ts';
 import { DAY_MS, Pki, type Chain } from '../support/pki.ts';
@@ -35,6 +35,14 @@ it('migrates before pruning revokes a certificate, and keeps what was revoked', 
   ]);
   expect(pki.machine.certificates.cas).toHaveLength(3);
   expect(pki.follower?.encodeSnapshot()).toEqual(pki.machine.encodeSnapshot());
+});
+
+it('is due for the migration when certificates alone crowd its records', async () => {
+  const pki = await existing({ records: 16 });
+  for (const isDue of [false, true]) {
+    await pki.certify('web');
+    expect(isPruningDue(pki.machine)).toBe(isDue);
+  }
 });
 
 it('finishes a rotation that began before the migration', async () => {

@@ -9,6 +9,7 @@ import {
   RECOVERIES_MAX,
 } from '@witan/manifest';
 import * as limits from '../limits.ts';
+import { isCrowded } from './certificates/records.ts';
 import { transitKeyUsage } from './commands/transit-keys.ts';
 import type { StateView } from './view.ts';
 
@@ -48,14 +49,9 @@ export function usageOf(view: StateView): readonly Usage[] {
   return Object.entries(rows).map(([name, [used, limit]]) => ({ name, used, limit }));
 }
 
-/** Whether a table that only `PRUNING_SINCE` prunes or archives is three quarters full. */
-export function isPruningDue({
-  log,
-  secrets,
-  volumes,
-  rotations,
-  slotChanges,
-}: StateView): boolean {
+/** Whether a table that only `PRUNING_SINCE` prunes, merges or archives is filling up. */
+export function isPruningDue(view: StateView): boolean {
+  const { log, secrets, volumes, rotations, slotChanges } = view;
   const shares = [
     log.size / limits.LOG_LEAVES_KEPT_MAX,
     log.bytes / limits.LOG_LEAVES_BYTES_MAX,
@@ -64,5 +60,5 @@ export function isPruningDue({
     rotations.count / limits.ROTATIONS_MAX,
     slotChanges.length / limits.SLOT_CHANGES_MAX,
   ];
-  return Math.max(...shares) >= 3 / 4;
+  return Math.max(...shares) >= 3 / 4 || isCrowded(view);
 }
