@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
+import { crlPatchTargets } from './crl-patches.ts';
 import { meshTargets } from './mesh.ts';
 import { azureTargets } from './azure.ts';
 import { gpuTargets } from './gpus.ts';
@@ -20,6 +21,7 @@ it('refuses damaged files with typed errors that hold no secret (I10)', async ()
     ...policyTargets(),
     ...kataTargets(),
     ...dnsTargets(),
+    ...crlPatchTargets(),
     ...meshTargets(),
     ...tokenTargets(),
     ...keyBrokerTargets(),
