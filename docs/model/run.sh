@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks the models of incarnations, epochs, custody and batching: `docs/model/run.sh [MODEL]`.
+# Checks all models in this directory, or one: `docs/model/run.sh [MODEL]`.
 # See README.md beside it.
 # Needs `spin` and a C compiler (Debian: spin, gcc). Installs nothing. With a folder in TRAILS, the
 # steps to each expected violation are written there.
@@ -121,6 +121,25 @@ run list-as-received 'ends_at_prover' -DINSERT=0
 run nonce-without-channel 'ends_at_prover' -DCHANNEL=0
 run old-hardware-report 'opened_at' -DREPORT=0
 run strangers-fill-the-batch 'waiting' -DSHARE=0
+
+# A stable mesh CA whose records a restore has lost. The last run shows a known limit.
+model=revocation.pml
+search=
+run revocation none
+run loss-not-marked 'live.revoked' -DMARK=0
+run prepared-ca-not-marked 'live.revoked' -DMARK_NEXT=0
+run marked-ca-keeps-crl 'live.revoked' -DDISTRUST=0
+run marked-ca-stays 'live.current' -DREPLACE=0
+search=-DBFS
+run restore-undone 'live.revoked' -DBACKUPS=2
+
+# A checkpoint before a gap in the history. The last run shows a known limit.
+model=checkpoints.pml
+search=
+run checkpoints none
+run own-position 'shown>checkpoint' -DPREDECESSOR=0
+run checkpoint-without-epoch 'shown>checkpoint' -DEPOCH=0
+run repeated-epoch 'shown>checkpoint' -DNEW_EPOCH=0
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]
