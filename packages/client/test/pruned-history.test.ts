@@ -1,9 +1,9 @@
 /** Pins, floors and checkpoints that are older than the retained history (I6, I12, I17). */
 import { generateKeyPairSync } from 'node:crypto';
 import { makeOwner, WORKLOAD, type Owner, type TestCluster } from '@witan/client/testing';
-import { epoch, generation, unixMillis } from '@witan/core';
+import { unixMillis } from '@witan/core';
 import { signP256 } from '@witan/keys';
-import { nextTransition, transitionBytes, type ClusterBinding } from '@witan/manifest';
+import type { ClusterBinding } from '@witan/manifest';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ApprovedBuilds, memoryFloorStore, type FloorStore } from '../src/index.ts';
 import { code, Harness } from './support/harness.ts';

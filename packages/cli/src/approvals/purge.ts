@@ -1,6 +1,6 @@
 /** Deletes unused values, volumes and transit keys. Only `--delete-data` leads here (I16). */
 import { ClientError, type ApproveResult, type Client } from '@witan/client';
-import { itemText, PURGE_ITEMS_MAX, type UnusedItem, PRUNING_SINCE } from '@witan/manifest';
+import { itemText, PRUNING_SINCE, PURGE_ITEMS_MAX, type UnusedItem } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { trusted } from '../trust/trust.ts';
