@@ -96,11 +96,14 @@ describe('the last manifest that an owner has approved', () => {
     expect(kept(copyOf(state))).toEqual([]);
   });
 
-  it('adds nothing to a snapshot that an earlier release has to read', () => {
+  it('is retained from state version 5 on, even if it was approved earlier', () => {
     const state = newState();
     useVersion(state, 4);
     for (const signer of [owner, bob]) setAs(signer, state);
     expect(kept(state)).toBeUndefined();
+    useVersion(state);
+    setAs(bob, state);
+    expect(kept(state)).toEqual([1]);
   });
 
   it('displaces the oldest at the size limit (I10)', () => {

@@ -1,7 +1,7 @@
 /** Handles clock skew, because the leader's clock decides expiry (I5). */
 import { APPROVAL_LIFETIME_MS_MAX } from '@witan/manifest';
 import type { CommandContext } from '../context.ts';
-import { wrongOption } from '../errors.ts';
+import { CliError, wrongOption } from '../errors.ts';
 
 const CLOCKS_APART_MS = 5 * 60_000;
 const OFFSET = 'WITAN_CLOCK_OFFSET_MINUTES';
@@ -20,10 +20,16 @@ export function clockOffset({ env }: CommandContext): number {
   throw wrongOption({ option: OFFSET, expected, found });
 }
 
-/** @param clusterMs the cluster's clock, milliseconds since 1970 */
+/**
+ * @param clusterMs the cluster's clock, milliseconds since 1970
+ * @throws CliError CLI_USAGE for an offset that is no longer needed
+ */
 export function noteClocks(context: CommandContext, clusterMs: number): void {
   const [aheadMs, offset] = [clusterMs - Date.now(), clockOffset(context)];
-  if (Math.abs(aheadMs) < CLOCKS_APART_MS && offset === 0) return;
+  if (Math.abs(aheadMs) < CLOCKS_APART_MS) {
+    if (offset === 0) return;
+    throw new CliError('CLI_USAGE', `the cluster's clock agrees with this one; unset ${OFFSET}`);
+  }
   const minutes = Math.round(aheadMs / 60_000);
   const side = aheadMs > 0 ? 'behind' : 'ahead of';
   const advice =

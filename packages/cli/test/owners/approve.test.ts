@@ -183,6 +183,21 @@ describe('clocks that are far apart', () => {
     expect(fixture.cluster.manifests).toHaveLength(3);
   });
 
+  it('leave no offset behind once they are corrected (I15)', async () => {
+    expect((await set('first.json', ...keys())).code).toBe(0);
+    env = { WITAN_CLOCK_OFFSET_MINUTES: '86400' };
+    const said = await approve('next.json', ...keys().slice(0, 2), '--out', desk.path('a.jws'));
+    expect(said.stdout).toContain('unset WITAN_CLOCK_OFFSET_MINUTES');
+  });
+
+  it('do not shorten a withdrawal (I15)', async () => {
+    expect((await set('first.json', ...keys())).code).toBe(0);
+    fixture.cluster.clockAheadMs = -600 * HOUR_MS;
+    env = { WITAN_CLOCK_OFFSET_MINUTES: '-36000' };
+    const said = await approve('next.json', ...keys().slice(0, 2), '--revoke');
+    expect(said.stdout).toContain('update the manifest to cancel');
+  });
+
   it('take only an offset in minutes', async () => {
     for (const offset of ['60d', '1e3', '-999999999']) {
       env = { WITAN_CLOCK_OFFSET_MINUTES: offset };

@@ -10,7 +10,7 @@ import { manifestChange, type Change } from '../../approvals/change.ts';
 import { reportGiven, reportPrepared, sendEach } from '../../approvals/one-by-one.ts';
 import { signAs, type SigningOptions } from '../../approvals/signing.ts';
 import { confirmRemoval, reviewOfPlan } from '../../approvals/submit.ts';
-import { noteClocks } from '../../checks/clocks.ts';
+import { clockOffset, noteClocks } from '../../checks/clocks.ts';
 import { checkTransition } from '../../checks/transition.ts';
 import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { keepDealt } from '../../shares/dealt-shares.ts';
@@ -250,7 +250,7 @@ async function withdraw(
   const expiryOfRecorded = (by: Sha256Hex): number =>
     recorded.find(({ owner }) => owner === by)?.expiresMs ?? 0;
   const usual = ({ fingerprint }: { readonly fingerprint: Sha256Hex }): string =>
-    expiryOfRecorded(fingerprint) > 0 ? WITHDRAWN_RECORDED : WITHDRAWN_ELSEWHERE;
+    expiryOfRecorded(fingerprint) > 0 ? WITHDRAWN_RECORDED : unrecordedCutoff(context);
   const signed = await signAs(context, options, active, {
     content,
     use,
@@ -273,6 +273,15 @@ async function withdraw(
     : `${name} has already withdrawn this approval.\n`;
   const json = { ok: true, proposal, owner: name, withdrawn: true, isNew };
   context.printer.result<'Approve'>(isNew ? { ...json, voidUntil } : json, text);
+}
+
+/** The host could set its clock back to get a withdrawal that ends before the approval (I15). */
+function unrecordedCutoff(context: CommandContext): string {
+  if (clockOffset(context) >= 0) return WITHDRAWN_ELSEWHERE;
+  const message =
+    'with a negative clock offset, a withdrawal misses approvals that were signed without it; ' +
+    'update the manifest to cancel them all, or choose the cutoff with --expires-in';
+  throw new CliError('CLI_USAGE', message);
 }
 
 function unsettled(): CliError {

@@ -5,7 +5,7 @@
 import { byteLengthOf, field } from '@witan/core';
 import { OWNERS_MAX, transitionAt } from '@witan/manifest';
 import type { Section } from '../../encoding/sections.ts';
-import { LAST_APPROVED_BYTES_MAX, PRUNING_SINCE } from '../../limits.ts';
+import { LAST_APPROVED_BYTES_MAX, MANIFESTS_KEPT_MAX, PRUNING_SINCE } from '../../limits.ts';
 import type { StateView } from '../view.ts';
 import type { NewGeneration } from './ledger.ts';
 import { RETAINED_MANIFEST, type RetainedManifest } from './owner-changes.ts';
@@ -18,15 +18,21 @@ export const LAST_APPROVED: Section<readonly RetainedManifest[]> = {
 
 /** @returns the section after a new manifest, or undefined if it stays unused */
 export function lastApprovedAfter(
-  { manifest: active, generation, transitions, sections, versions }: StateView,
+  view: StateView,
   next: NewGeneration,
 ): readonly RetainedManifest[] | undefined {
-  if (versions.inUse < PRUNING_SINCE || active === undefined) return undefined;
+  const { transitions, sections, versions } = view;
+  if (versions.inUse < PRUNING_SINCE) return undefined;
   const wanted = new Set(next.manifest.owners.map(({ fingerprint }) => fingerprint));
   for (const one of next.signed.transition.approvals) wanted.delete(one.ownerFingerprint);
   const before = sections.get(LAST_APPROVED);
+  // An upgraded cluster starts with all the manifests that its ledger still has.
+  const recent = transitions.slice(before ? -1 : -MANIFESTS_KEPT_MAX).flatMap(({ transition }) => {
+    const manifest = view.manifestBytes(transition.generation);
+    return manifest ? { generation: transition.generation, manifest } : [];
+  });
   const kept: RetainedManifest[] = [];
-  for (const candidate of [{ generation, manifest: active.bytes }, ...(before ?? [])]) {
+  for (const candidate of [...recent.toReversed(), ...(before ?? [])]) {
     const approvals = transitionAt(transitions, candidate.generation)?.transition.approvals ?? [];
     if (approvals.some((one) => wanted.has(one.ownerFingerprint))) kept.push(candidate);
     for (const one of approvals) wanted.delete(one.ownerFingerprint);
