@@ -28,13 +28,13 @@
 #define CERTIFICATES 2
 
 /* Each field is a set of bits. */
-typedef State {
+typedef Cluster {
   byte current, prepared, known, incomplete, distrusted; /* CAs */
   byte recorded, listed;                                 /* certificates */
   byte revoked /* what the owners' updates in this history meant to revoke */
 }
 
-State live, backup[BACKUPS];
+Cluster live, backup[BACKUPS];
 byte issuer[CERTIFICATES];
 byte cas = 1, issued = 0;
 

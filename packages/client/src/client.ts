@@ -132,7 +132,10 @@ export interface Client extends PodClient {
    *
    * @throws ClientError CLIENT_HISTORY_UNAPPROVED
    */
-  getApprovedSuccessor(transition: Transition, manifest: ValidatedManifest): Promise<ValidatedManifest>;
+  getApprovedSuccessor(
+    transition: Transition,
+    manifest: ValidatedManifest,
+  ): Promise<ValidatedManifest>;
   /** The transition of generation 1, whose approvals tell whose cluster this is (I12). */
   getFirstTransition(): Promise<Transition>;
   /** Sets a manifest. Retries with the same request key until it gets a response. */
@@ -274,7 +277,10 @@ class CoordinatorClient extends PodCalls implements Client {
     return this.#calls.run((attempt) => fetchRemovals(attempt, kind, ids, this.#settings.crypto));
   }
 
-  getApprovedSuccessor(transition: Transition, manifest: ValidatedManifest): Promise<ValidatedManifest> {
+  getApprovedSuccessor(
+    transition: Transition,
+    manifest: ValidatedManifest,
+  ): Promise<ValidatedManifest> {
     const { crypto } = this.#settings;
     return this.#calls.run((one) => fetchApprovedSuccessor(one, transition, manifest, crypto));
   }

@@ -16,10 +16,7 @@ export {
   type MemberRecord,
   type MembershipChange,
 } from './state/tables/members.ts';
-export {
-  changesOwners,
-  OWNER_CHANGES_SINCE,
-} from './state/tables/owner-changes.ts';
+export { changesOwners, OWNER_CHANGES_SINCE } from './state/tables/owner-changes.ts';
 export { liveApprovals, type Proposal, type Withdrawal } from './state/tables/proposals.ts';
 export type { GivenShares } from './state/tables/recovery-shares.ts';
 export type { PreparationCode, RefusalCode, Refused, StateRefusalCode } from './state/refusals.ts';
@@ -76,5 +73,9 @@ export {
   type MeshCa,
   type MeshCaKey,
 } from './state/certificates/table.ts';
-export { milestonesOf, retainedManifest, type HistoryRetention } from './state/tables/milestones.ts';
+export {
+  milestonesOf,
+  retainedManifest,
+  type HistoryRetention,
+} from './state/tables/milestones.ts';
 export { REMOVALS } from './state/tables/removal-table.ts';

@@ -74,7 +74,10 @@ describe('the last manifest that an owner has approved', () => {
   const kept = (state: State) => state.sections.get(LAST_APPROVED)?.map((one) => one.generation);
   function setAs(signer: typeof bob, state: State, manifest = WITH_BOB): void {
     const approvals = [approvalFor(state, manifest, signer)];
-    const command = setManifest(state, manifest, { requestKey: key(state.appliedIndex), approvals });
+    const command = setManifest(state, manifest, {
+      requestKey: key(state.appliedIndex),
+      approvals,
+    });
     expect(applyNext(state, command).result.kind).toBe('manifest-set');
   }
 

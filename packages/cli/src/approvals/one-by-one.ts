@@ -74,7 +74,10 @@ export async function collect(
   }
   const signers = await openSigners(context, ownerKey);
   const keys = ownersOf(signers, active, { action, othersFollow: propose });
-  const seconds = propose || expiresIn !== undefined ? clockOffset(context) + secondsOf(expiresIn ?? WAITING) : allowingForSkew(context, secondsOf(AT_ONCE));
+  const seconds =
+    propose || expiresIn !== undefined
+      ? clockOffset(context) + secondsOf(expiresIn ?? WAITING)
+      : allowingForSkew(context, secondsOf(AT_ONCE));
   const approvals = await approveWith(keys, content, seconds);
   const names = keys.map(({ name }) => name);
   return { kind: propose ? 'one-by-one' : 'together', approvals, names };

@@ -141,7 +141,12 @@ function notAnOwner(
   return new CliError('CLI_KEY_NOT_AN_OWNER', message, { fields, nearest });
 }
 
-function headerFor(context: CommandContext, owner: Owner, options: SigningOptions, { use, usual }: ToSign): ApprovalHeader {
+function headerFor(
+  context: CommandContext,
+  owner: Owner,
+  options: SigningOptions,
+  { use, usual }: ToSign,
+): ApprovalHeader {
   const seconds = secondsOf(options.expiresIn ?? usual?.(owner) ?? '7d');
   return {
     algorithm: jwsAlgorithmOf(owner.keyKind),

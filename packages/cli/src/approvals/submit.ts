@@ -228,7 +228,9 @@ async function signAndSend(
   const others = checkGiven(given, change.content, active, before === undefined);
   const names = [...new Set([...keys, ...others].map(({ name }) => name))];
   const waits = options.propose === true && before && names.length < active.updateThreshold;
-  const seconds = waits ? clockOffset(context) + secondsOf(WAITING) : allowingForSkew(context, secondsOf('1h'));
+  const seconds = waits
+    ? clockOffset(context) + secondsOf(WAITING)
+    : allowingForSkew(context, secondsOf('1h'));
   const own = await approveWith(keys, change.content, seconds);
   const approvals = onePerOwner([...own, ...others.map(({ approval }) => approval)]);
   const owners = approvals.map(({ ownerFingerprint }) => ownerFingerprint);

@@ -130,7 +130,8 @@ async function approvedState(
   try {
     return { clusterId, manifest: await client.getApprovedSuccessor(last, start) };
   } catch (error) {
-    if (error instanceof ClientError && error.code === 'CLIENT_HISTORY_UNAPPROVED') return undefined;
+    if (error instanceof ClientError && error.code === 'CLIENT_HISTORY_UNAPPROVED')
+      return undefined;
     throw error;
   }
 }

@@ -72,7 +72,7 @@ async function releaseJob(meshCaLostRecords: boolean): Promise<ReleaseJob> {
   const [{ referenceTexts: [text = ''] } = expect.fail()] = fixture.manifest().workloads.values();
   const workloadOf = (application: string, digit: string): object => ({
     application,
-    referenceValues: [{ ...(JSON.parse(text) as object), measurement: digit.repeat(96) }],
+    referenceValues: [{ ...(JSON.parse(text) as object), measurement: [digit.repeat(96)] }],
   });
   const workloads = { api: workloadOf('shop', '1'), posts: workloadOf('blog', '2') };
   await desk.write('manifest.json', fixture.manifestJson({ workloads }));
@@ -93,7 +93,9 @@ it('drops a removed release from the copy that --cluster new builds on (I15)', a
   await test.desk.write('manifest-in-force.json', await test.desk.read('manifest.json'));
   for (const isDryRun of [true, false]) {
     await removeRelease({ ...job, isDryRun }, 'shop', false);
-    const copy = JSON.parse(await test.desk.read('manifest-in-force.json')) as { workloads: object };
+    const copy = JSON.parse(await test.desk.read('manifest-in-force.json')) as {
+      workloads: object;
+    };
     expect(Object.keys(copy.workloads)).toEqual(isDryRun ? ['api', 'posts'] : ['posts']);
   }
 });

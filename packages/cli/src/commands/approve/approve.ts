@@ -241,6 +241,7 @@ async function withdraw(
     `Withdrawal of approvals in a Witan cluster.\n  cluster     ${clusterId}\n` +
     `  builds on   ${previousTransition}\n  change      ${proposal}\n`;
   const use = 'witan-revocation+jws' as const;
+  refuseEarlyCutoff(context, options);
   const { changes } = await client.getPending();
   // A change unknown to the cluster can be withdrawn, unless its id looks like a typo.
   const ids = changes.map(({ id }) => id);
@@ -250,7 +251,7 @@ async function withdraw(
   const expiryOfRecorded = (by: Sha256Hex): number =>
     recorded.find(({ owner }) => owner === by)?.expiresMs ?? 0;
   const usual = ({ fingerprint }: { readonly fingerprint: Sha256Hex }): string =>
-    expiryOfRecorded(fingerprint) > 0 ? WITHDRAWN_RECORDED : unrecordedCutoff(context);
+    expiryOfRecorded(fingerprint) > 0 ? WITHDRAWN_RECORDED : WITHDRAWN_ELSEWHERE;
   const signed = await signAs(context, options, active, {
     content,
     use,
@@ -276,8 +277,8 @@ async function withdraw(
 }
 
 /** The host could set its clock back to get a withdrawal that ends before the approval (I15). */
-function unrecordedCutoff(context: CommandContext): string {
-  if (clockOffset(context) >= 0) return WITHDRAWN_ELSEWHERE;
+function refuseEarlyCutoff(context: CommandContext, { expiresIn, attach }: ApproveOptions): void {
+  if (clockOffset(context) >= 0 || expiresIn !== undefined || attach !== undefined) return;
   const message =
     'with a negative clock offset, a withdrawal misses approvals that were signed without it; ' +
     'update the manifest to cancel them all, or choose the cutoff with --expires-in';

@@ -7,7 +7,13 @@ import { removeApplication } from '../../approvals/application-update.ts';
 import { requirePurging } from '../../approvals/purge.ts';
 import { refuseDroppedCrl } from '../../checks/lost-records.ts';
 import type { CommandContext } from '../../context.ts';
-import { requireApproved, signingOptions, withReader, writeActive, type Session } from '../../rollout/session.ts';
+import {
+  requireApproved,
+  signingOptions,
+  withReader,
+  writeActive,
+  type Session,
+} from '../../rollout/session.ts';
 import { CliError } from '../../errors.ts';
 import { onlyInRevisions, type Recorded } from '../../revisions/held-values.ts';
 import { writeOutput } from '../../files.ts';
