@@ -114,6 +114,8 @@ class Planner {
   failHook(isAtomic: boolean): void {
     const changes = { ...this.#changes(), hook: this.pick(['pre-upgrade', 'post-upgrade']) };
     const flags = isAtomic ? ['--atomic'] : [];
+    // The rollback completes a revision whose command was killed after Helm had deployed it.
+    if (isAtomic) this.#password = String(this.#values['password']);
     this.#upgrade('fail in a hook', changes, { fails: true, hook: 'Failed' }, flags);
     this.#last += 1;
     if (isAtomic) this.#deployed(this.#values);
