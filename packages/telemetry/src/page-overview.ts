@@ -75,8 +75,9 @@ function problemNode({ severity, title, lines, fix, losesData }: PageProblem): P
 }
 
 /** A command, up to punctuation or the word that continues the sentence. */
-const COMMAND = /(?:witan|kubectl)(?: (?!(?:or|and|to|with|install it|shows) )[\w./=:-]+)+/;
-const OPTION = /--[a-z][a-z-]*(?: [A-Z]{3,})?/;
+const COMMAND =
+  /(?:witan|kubectl)(?: (?!(?:or|and|to|with|install it|shows|again|before)(?![\w-]))[\w./=:-]+)+/;
+const OPTION = /--[a-z][a-z-]*(?: [A-Z]{3,}| new\b)?/;
 const CODE = new RegExp(`(?<![\\w-])(${COMMAND.source}|${OPTION.source})`);
 
 function withCode(text: string): readonly PageNode[] {

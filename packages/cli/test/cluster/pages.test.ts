@@ -155,7 +155,7 @@ describe('in Chromium at 1,400 and 400 pixels', needsChromium, () => {
       const text = String(await browser.evaluate('document.body.innerText'));
       expect(text).toMatch(said);
       expect(text).toMatch(/namespace shop .* 1 of 2 pods ready.*OOMKilled/s);
-      expect(text).not.toContain('witan set');
+      expect(text).not.toMatch(/witan set|No manifest was set/);
       expect(text.split('\nReplicas\n')[0]?.match(/simulated/gi) ?? []).toHaveLength(
         name === 'outage' ? 0 : 1,
       );

@@ -19,13 +19,9 @@ import { refusalRows, workloadRows } from './pods.ts';
 
 const HISTORY_SHOWN = 20;
 
-/** Quorum-confirmed state. Lists that could not be confirmed are empty. */
-type Confirmed = Required<
-  Pick<PageState, 'facts' | 'waiting' | 'history' | 'recoveries' | 'rotations' | 'problem'>
-> &
-  Pick<PageState, 'graph' | 'mesh' | 'workloads' | 'secrets'>;
-
-const NOTHING = { facts: {}, waiting: [], history: [], recoveries: [], rotations: [] };
+/** Quorum-confirmed state. Lists that could not be confirmed are absent. */
+type Confirmed = Pick<PageState, 'facts' | 'waiting' | 'history' | 'recoveries' | 'rotations'> &
+  Pick<PageState, 'graph' | 'mesh' | 'workloads' | 'secrets' | 'problem'>;
 
 /** Does not reject if the cluster is unreachable; the dashboard shows that instead. */
 export async function stateOf(
@@ -38,7 +34,7 @@ export async function stateOf(
   const { deployment, manifest, findings, documents } = diagnosis;
   const confirmed = await confirmedPart(client, deployment).catch((error: unknown): Confirmed => {
     if (!(error instanceof ClientError)) throw error;
-    return { ...NOTHING, problem: describeError(error) };
+    return { facts: {}, problem: describeError(error) };
   });
   const serving = answers.filter((one) => one.kind === 'ok' && one.status.phase === 'serving');
   // An address may be load-balanced, and two addresses may reach the same replica.
@@ -83,7 +79,7 @@ export async function stateOf(
       ],
     }),
     replicas: answers.map((answer) => replicaRow(answer, surroundings)),
-    refusals: refusalRows(statuses),
+    ...(first && { refusals: refusalRows(statuses) }),
     ...confirmed,
   };
 }
@@ -117,7 +113,7 @@ async function confirmedPart(
   deployment: SettledDeployment | undefined,
 ): Promise<Confirmed> {
   if (deployment === undefined)
-    return { ...NOTHING, problem: 'No active manifest could be confirmed.' };
+    return { facts: {}, problem: 'No active manifest could be confirmed.' };
   const { manifest, mark } = deployment;
   const [{ history, recovered }, pending, rotations, revocations, issued, secrets] =
     await Promise.all([
