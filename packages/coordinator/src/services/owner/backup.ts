@@ -18,15 +18,16 @@ import type { PeerClaims } from '../../evidence/rules.ts';
 import { describeState } from '../../recovery/backup-description.ts';
 import { backupLog } from '../../recovery/backup-log.ts';
 import { nodeScheduler } from '../../scheduler.ts';
+import { BackupRounds, type BackupFiles } from './backup-rounds.ts';
 import { BackupUpload } from './backup-upload.ts';
 import { clusterOf, currentView, type ServiceContext } from '../context.ts';
 
-/** A transfer that takes longer gives way to the next one. */
+/** An upload that takes longer gives way to the next one. */
 const TRANSFER_MS_MAX = 120_000;
 /** Interval for checking that an upload can still be used. */
 const UPLOAD_CHECK_MS = 1_000;
 
-/** One transfer at a time, because each holds a copy of the state. */
+/** One upload at a time, because each holds a copy of the state. */
 class Transfer {
   #current: { readonly startedMs: number; parts: Uint8Array[] } | undefined;
 
@@ -53,6 +54,7 @@ class Transfer {
 }
 
 export function backupService(context: ServiceContext): ServiceRegistration<PeerClaims> {
+  const rounds = new BackupRounds(() => takeBackup(context));
   const transfer = new Transfer();
   const { replica } = context;
   const logOf = (backup: Backup): BackupLog =>
@@ -68,21 +70,7 @@ export function backupService(context: ServiceContext): ServiceRegistration<Peer
     throw new ReplicaError('REPLICA_NOT_EMPTY');
   };
   return serviceRegistration<typeof BackupService, PeerClaims>(BackupService, {
-    async *saveBackup(request) {
-      const parts = transfer.begin();
-      try {
-        await takeBackup(context, parts, request.described);
-        for (let at = 0; ; at += 1) {
-          transfer.check(parts);
-          const chunk = parts[at];
-          if (chunk === undefined) return;
-          // A copy, so that a stalled reader does not keep the whole state alive.
-          yield { chunk: Uint8Array.from(chunk) };
-        }
-      } finally {
-        transfer.end(parts);
-      }
-    },
+    saveBackup: ({ described }) => rounds.read(described ? 'described' : 'plain'),
 
     restoreBackup: async (requests) => {
       withPublicErrors(() => replica.checkEmpty());
@@ -132,12 +120,7 @@ async function receiveBackup(
   }
 }
 
-/** Appends the file to `parts`, in chunks. */
-async function takeBackup(
-  context: ServiceContext,
-  parts: Uint8Array[],
-  described: boolean,
-): Promise<void> {
+async function takeBackup(context: ServiceContext): Promise<BackupFiles> {
   await currentView(context);
   const cluster = clusterOf(context);
   const { machine } = cluster.state;
@@ -148,9 +131,10 @@ async function takeBackup(
   }
   const position = { floor: machine.floor(), term: cluster.status().term, slots: machine.slots };
   const seedNumber = machine.rotations.seeds.number;
-  const description = described ? describeState(machine, context.initdata) : undefined;
+  const description = describeState(machine, context.initdata);
   const state = await inTurns(cluster.state.snapshotSlices(), nodeScheduler);
   const hash = createHash('sha256');
+  const parts: Uint8Array[] = [];
   let stateBytes = 0;
   for (const piece of state) {
     for (const chunk of chunksOf(piece)) {
@@ -159,19 +143,22 @@ async function takeBackup(
       if (parts.push(chunk) % 64 === 0) await nextTurn();
     }
   }
-  const packed = description && (await promisify(deflateRaw)(description));
+  const packed = await promisify(deflateRaw)(description);
   // After a seed rotation, the shares above would not decrypt this state.
   if (clusterOf(context).state.machine.rotations.seeds.number !== seedNumber) {
     throw new PublicError('UNAVAILABLE', 'BACKUP_BUSY', 'the seed was rotated meanwhile');
   }
-  const prefix = context.signing.backupPrefix(cluster, {
+  const common = {
     ...position,
     recoveryHeader: encodeRecoveryHeader(header),
     stateBytes,
     stateSha256: hash.digest(),
-    description: packed,
-  });
-  parts.unshift(...chunksOf(prefix));
+  };
+  const fileWith = (given: Uint8Array | undefined): readonly Uint8Array[] => [
+    ...chunksOf(context.signing.backupPrefix(cluster, { ...common, description: given })),
+    ...parts,
+  ];
+  return { described: fileWith(packed), plain: fileWith(undefined) };
 }
 
 function* chunksOf(bytes: Uint8Array): Generator<Uint8Array> {
