@@ -43,6 +43,7 @@ beforeAll(async () => {
   await setManifestAgain();
   ({ files: before } = await pod('before'));
   assert.equal((await witan('config', 'verify')).code, 0);
+  assert.equal((await witan('config', 'backup', 'save', path('other.backup'))).code, 0);
   await cp(path('config'), path('auditor'), { recursive: true });
 });
 
@@ -90,7 +91,17 @@ describe('a backup', () => {
   });
 
   it('is restored once a threshold of owners accepts the loss (I6, I7, I8)', async () => {
+    // Another backup of this cluster gives way, but only until the first share.
+    const [stranger, other] = [
+      await clientOf(test.current.cluster),
+      await readFile(path('other.backup')),
+    ];
+    await stranger.restoreBackup(other);
     expect((await restore('config', ...key('bob'), '--wait', '0')).code).toBe(6);
+    await expect(stranger.restoreBackup(other)).rejects.toMatchObject({
+      fields: { remoteCode: 'REPLICA_NOT_EMPTY' },
+    });
+    stranger.close();
     // Enough shares, but only one owner has accepted the loss.
     const [cluster = ''] = await readdir(path('config', 'shares'));
     const share = ['--share', path('config', 'shares', cluster, 'carol.share.jwe')];

@@ -61,7 +61,6 @@ describe('an uploaded backup', () => {
     const replica = {
       checkEmpty: vi.fn<() => void>(),
       peerStatus: () => ({ self: { incarnation: self } }),
-      recoveryProgress: () => ({ best: restored[0]?.claim.held }),
       restore: (backup: BackupLog) => restored.push(backup),
     };
     const { methods } = backupService({ replica, crypto: nodeCrypto } as unknown as ServiceContext);

@@ -123,7 +123,11 @@ export class FullRecovery {
     this.#options.onChange();
   }
 
-  /** @throws ReplicaError REPLICA_NOT_EMPTY if this replica holds another backup */
+  get hasBackup(): boolean {
+    return this.#logs.hasBackup;
+  }
+
+  /** @throws ReplicaError REPLICA_NOT_EMPTY if this replica has a share for another backup */
   holdBackup(backup: BackupLog): void {
     if (!this.#logs.takeBackup(backup)) throw new ReplicaError('REPLICA_NOT_EMPTY');
     this.#options.onChange();

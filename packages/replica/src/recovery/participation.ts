@@ -88,8 +88,9 @@ export class RecoveryParticipation {
     return this.#recovery.submit(submission);
   }
 
-  /** Whether this replica or a peer already holds this backup. */
+  /** Whether this replica already holds a backup, or a peer holds this one. */
   isRestoring({ claim }: BackupLog): boolean {
+    if (this.#recovery.hasBackup) return true;
     return this.#recovery.progress().best?.incarnation === claim.held.incarnation;
   }
 

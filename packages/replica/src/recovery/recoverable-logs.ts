@@ -105,12 +105,26 @@ export class RecoverableLogs {
     this.#setSeed({ seed: this.#memory.seed, clusterId: log.clusterId, source: 'memory' });
   }
 
-  /** Adds a backup. @returns false if another one is already here */
+  get hasBackup(): boolean {
+    return this.#backup !== undefined;
+  }
+
+  /**
+   * Adds a backup. Anybody can upload one, so it gives way to the next until a secret has arrived.
+   *
+   * @returns false if another one stays
+   */
   takeBackup(backup: BackupLog): boolean {
     const { held, header } = backup.claim;
-    if (this.#backup !== undefined) return this.#backup.claim.held.incarnation === held.incarnation;
+    const { shares } = this.#options.recovery;
+    if (this.#backup !== undefined) {
+      if (this.#backup.claim.held.incarnation === held.incarnation) return true;
+      if (this.#seed !== undefined || shares.shares().length > 0) return false;
+      // The headers of earlier uploads must not crowd this one out.
+      shares.wipe();
+    }
     this.#backup = backup;
-    this.#options.recovery.shares.learn(header);
+    shares.learn(header);
     // Read again, with any seed that is already known.
     this.#setSeed(this.#seed);
     this.#triedWith = [];

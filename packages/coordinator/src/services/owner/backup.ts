@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { deflateRaw } from 'node:zlib';
 import {
+  BACKUP_BYTES_MAX,
   BACKUP_CHUNK_BYTES,
   encodeRecoveryHeader,
   ManifestError,
@@ -59,14 +60,14 @@ export function backupService(context: ServiceContext): ServiceRegistration<Peer
   const { replica } = context;
   const logOf = (backup: Backup): BackupLog =>
     backupLog(backup, replica.peerStatus().self.incarnation);
-  /** The ID of the last upload that was accepted. */
-  let accepted: string | undefined;
-  // Two backups would not fit into memory.
+  /** The last upload that was accepted. */
+  let accepted: { readonly id: string; readonly bytes: number } | undefined;
   const isNeeded = (header: BackupHeader): boolean => {
-    if (accepted === undefined || replica.recoveryProgress()?.best?.incarnation !== accepted)
-      return true;
-    if (logOf({ header, state: new Uint8Array() }).claim.held.incarnation === accepted)
+    if (accepted === undefined) return true;
+    if (logOf({ header, state: new Uint8Array() }).claim.held.incarnation === accepted.id)
       return false;
+    // Both are in memory until the new one replaces it.
+    if (accepted.bytes + header.stateBytes <= BACKUP_BYTES_MAX) return true;
     throw new ReplicaError('REPLICA_NOT_EMPTY');
   };
   return serviceRegistration<typeof BackupService, PeerClaims>(BackupService, {
@@ -77,7 +78,7 @@ export function backupService(context: ServiceContext): ServiceRegistration<Peer
       await receiveBackup(context, transfer, requests, isNeeded, (file) => {
         const log = logOf(readBackup(file, context.crypto));
         replica.restore(log);
-        accepted = log.claim.held.incarnation;
+        accepted = { id: log.claim.held.incarnation, bytes: file.byteLength };
       });
       return {};
     },
