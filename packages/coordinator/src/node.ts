@@ -35,6 +35,7 @@ import { openKeyBroker } from './key-broker/listener.ts';
 import { nodeScheduler } from './scheduler.ts';
 import { VERSION } from './version.ts';
 import { LeaderCommands } from './commands/leader-commands.ts';
+import { parseInTurns } from './commands/parse-in-turns.ts';
 import { historyPublicKey } from './commands/seed-parts.ts';
 import { endorsementsOf, proverOf } from './evidence/endorsements.ts';
 import { ActiveManifest } from './evidence/active-manifest.ts';
@@ -59,6 +60,7 @@ import { recoveryPorts } from './recovery/ports.ts';
 import { sealingGauges, seedWrappingOf, type SeedWrapping } from './sealing/seed-wrapping.ts';
 import { servicesByRole } from './services/by-role.ts';
 import { measured } from './services/measured.ts';
+import { refuseUnlistedMembers } from './services/refusals.ts';
 import { ClockWatch } from './services/clock-watch.ts';
 import { clusterOf, type ServiceContext } from './services/context.ts';
 import { rememberRevocations } from './services/trust/revocations.ts';
@@ -387,6 +389,8 @@ class Wiring {
         network: this.#network,
         scheduler: nodeScheduler,
         keepQuorum: quorumGuard(this.#rules),
+        checkFirstManifest: async (cluster, bytes) =>
+          refuseUnlistedMembers(this.#services, cluster, await parseInTurns(parseManifest, bytes)),
         acknowledge: this.#floor?.acknowledge.bind(this.#floor),
       }),
       signing: this.#signing,

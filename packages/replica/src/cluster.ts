@@ -517,6 +517,7 @@ export class Cluster implements MessageOrigin {
       versions,
       changes,
       hasManifest: () => this.state.machine.generation > 0,
+      admitsBeforeManifest: this.#replica.admitsBeforeManifest === true,
       check: (change) => this.state.machine.checkMembership(change)?.kind,
       isRetired: (incarnation) => this.#directory.isRetired(incarnation),
       stepDown: () => {

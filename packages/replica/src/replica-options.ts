@@ -45,6 +45,8 @@ export interface ReplicaOptions extends PeerSending, FormerLogSource {
   readonly random: Random;
   readonly machine: StateMachineOptions;
   readonly scheduler: Scheduler;
+  /** For tests and simulations of membership, whose clusters never get a manifest. */
+  readonly admitsBeforeManifest?: boolean;
   readonly tuning?: Partial<EngineTuning>;
   readonly onEvent: (event: string, fields: Readonly<Record<string, string | number>>) => void;
   readonly onChange: () => void;

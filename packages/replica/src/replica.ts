@@ -68,6 +68,8 @@ export class Replica {
   #ignored: ClusterId | undefined;
   /** Whether it was admitted to a cluster as a voter. */
   #votes = false;
+  /** Why this leader has turned replicas away before the first manifest, since its last probe. */
+  readonly #turnedAway = new Set<'GENESIS_PENDING' | 'FOUNDER_LOST'>();
 
   constructor(options: ReplicaOptions) {
     const custody = new Custody(options.appraisal, () => this.#cluster);
@@ -162,9 +164,12 @@ export class Replica {
     return { accepted: true, code: '' };
   }
 
-  joinAsked(request: JoinRequest, from: IncarnationId): Promise<JoinAnswer> {
-    const answer = () => this.#custody.joinAnswerFor(request, from);
-    return answerJoin(request, answer, this.#options.onEvent);
+  async joinAsked(request: JoinRequest, from: IncarnationId): Promise<JoinAnswer> {
+    const ask = () => this.#custody.joinAnswerFor(request, from);
+    const answer = await answerJoin(request, ask, this.#options.onEvent);
+    const code = answer.kind === 'busy' ? answer.code : '';
+    if (code === 'GENESIS_PENDING' || code === 'FOUNDER_LOST') this.#turnedAway.add(code);
+    return answer;
   }
 
   messagesArrived(
@@ -259,7 +264,7 @@ export class Replica {
     if (cluster === undefined) return true;
     if (cluster.leaderlessMs() > LEADERLESS_MS) return true;
     const hasGenesis = cluster.generation === 0 && this.#genesis !== undefined;
-    if (hasGenesis) return cluster.status().leaderId === 0;
+    if (hasGenesis) return cluster.status().leaderId === 0 || this.#turnedAway.size > 0;
     // The admission is still unconfirmed after a while, so it may have been lost.
     const forMs = this.#options.scheduler.monotonicMs() - this.#enteredMs;
     return !cluster.isMember() && forMs > STATELESS_MS;
@@ -286,6 +291,8 @@ export class Replica {
       return;
     }
     this.#leaveIfNothingIsLost();
+    if (this.#turnedAway.has('FOUNDER_LOST')) this.#leaveToBootstrap(answers);
+    this.#turnedAway.clear();
     // A peer that has just accepted the genesis has a new status.
     if (await this.#passGenesisOn(answers)) return;
     const own = this.peerStatus();
@@ -423,6 +430,22 @@ export class Replica {
 
   // --- bootstrap --------------------------------------------------------------------------------
 
+  /**
+   * Nobody can replace a founder before the first manifest. So one leader after another leaves,
+   * until the cluster has no quorum and all slots bootstrap again, with a new seed. Only a leader
+   * knows that no manifest was committed. It stays if no bootstrap could follow.
+   */
+  #leaveToBootstrap(answers: ReadonlyMap<SlotName, PeerStatus>): void {
+    const cluster = this.#cluster;
+    if (cluster?.status().role !== 'leader' || cluster.generation > 0 || cluster.journalOpen)
+      return;
+    const ready = [...answers.values()].filter(({ kind }) => kind !== 'sealed');
+    if (ready.length < this.#options.slots.length - 1) return;
+    this.#event('unsettled cluster left', { clusterId: cluster.clusterId });
+    this.#leaveUnsettled();
+    this.#options.onChange();
+  }
+
   #found(members: readonly PeerIdentity[]): void {
     const genesis = createGenesis(this.#options, this.#options.slots, members);
     this.#event('cluster founded', { clusterId: genesis.clusterId, members: members.length });
@@ -450,6 +473,7 @@ export class Replica {
   #forgetCluster({ clusterId, epoch, recoveryHash }: ClusterInstance): void {
     this.#left.push({ clusterId, epoch, recoveryHash });
     void this.#cluster?.stop();
+    this.#turnedAway.clear();
     this.#cluster = undefined;
     this.#genesis = undefined;
   }

@@ -54,6 +54,7 @@ export function identityOf(slot: string, unique: string): PeerIdentity {
 
 const DEFAULTS = {
   holdsSealedState: false,
+  admitsBeforeManifest: true,
   appraisal: ALL_TWINS,
   readFormerLog: () => Promise.resolve(undefined),
   openKeyring: plainKeyring,

@@ -64,6 +64,8 @@ async function readFormerLog(disk: PreviousJournal | undefined): Promise<Durable
 
 /** What a test may put around the replicas. */
 export interface Surroundings extends Pick<CallHooks, 'losesSeeds' | 'onHoldStop'> {
+  /** False as in a Coordinator; by default, members can be replaced without a manifest. */
+  readonly admitsBeforeManifest?: boolean;
   readonly crypto?: Crypto;
   readonly parseManifest?: ParseManifest;
   /** See `ReplicaOptions`. */
@@ -220,6 +222,7 @@ export class World {
     return createReplica({
       self,
       slots: this.#slots,
+      admitsBeforeManifest: this.#surroundings.admitsBeforeManifest ?? true,
       holdsSealedState: options.holdsSealedState ?? options.former !== undefined,
       readFormerLog: () => readFormerLog(options.former),
       peers: peerCalls(self, (slot, handle) => this.#call(self, slot, handle), {

@@ -57,6 +57,8 @@ const COORDINATOR_ERRORS = {
     'another update was applied first; review it with witan history, and run the command again',
   FIRST_OWNERS_DIFFER:
     'too few of the first owners approved the first manifest; sign it with the keys that the installation names',
+  FOUNDERS_UNKNOWN:
+    'this replica has not attested every holder of the seed; use another endpoint, or wait until all replicas are running',
   COORDINATOR_NOT_LISTED:
     'the manifest does not accept a running replica; add its reference values to the manifest, or replace it',
   QUORUM_WOULD_BE_LOST:

@@ -28,7 +28,7 @@ export interface ServiceContext {
   readonly oldPods: OldPods;
   readonly rules: Rules;
   readonly slot: SlotName;
-  readonly network: Pick<PeerNetwork, 'heardFrom' | 'askLeader' | 'listOldPods'>;
+  readonly network: Pick<PeerNetwork, 'greet' | 'heardFrom' | 'askLeader' | 'listOldPods'>;
   readonly crypto: Crypto;
   readonly parseManifest: ParseManifest;
   readonly clock: Clock;

@@ -1,6 +1,7 @@
 /** Converts rejected requests into public errors for clients. */
-import { CodedError } from '@witan/core';
+import { CodedError, type SlotName } from '@witan/core';
 import { ManifestError, type ValidatedManifest } from '@witan/manifest';
+import type { Cluster } from '@witan/replica';
 import type { CommandResult } from '@witan/state-machine';
 import { PublicError } from '@witan/transport';
 import type { ServiceContext } from './context.ts';
@@ -70,7 +71,12 @@ export async function refuseForeignCoordinators(
   manifest: ValidatedManifest,
 ): Promise<void> {
   const result = await context.rules.meetsOwn(manifest);
-  if (result.kind === 'accepted') return refuseUnlistedMembers(context, manifest);
+  if (result.kind === 'accepted') {
+    // The writer checks again, on the cluster that it commits to.
+    const { cluster } = context.replica;
+    if (cluster?.founders !== undefined) await refuseUnlistedMembers(context, cluster, manifest);
+    return;
+  }
   // The entry that came closest; one for another TEE says nothing.
   const closest = result.refusals.find(({ code }) => code === result.code);
   const fields = { check: result.code, ...closest?.detail };
@@ -78,16 +84,29 @@ export async function refuseForeignCoordinators(
   throw new PublicError('FAILED_PRECONDITION', 'COORDINATOR_NOT_LISTED', message, fields);
 }
 
-function refuseUnlistedMembers(
-  { replica, rules }: ServiceContext,
+/** Refuses a cluster's first manifest unless it accepts every holder of the seed. */
+export async function refuseUnlistedMembers(
+  { replica, rules, network }: ServiceContext,
+  cluster: Cluster,
   manifest: ValidatedManifest,
-): void {
-  const { cluster } = replica;
-  if (cluster?.generation !== 0) return;
-  const unlisted = [...(cluster.founders ?? []), ...cluster.members()].filter(
-    ({ incarnation }) =>
-      rules.evidenceOf(incarnation) !== undefined && !rules.isAccepted(incarnation, manifest),
-  );
+): Promise<void> {
+  if (cluster.generation !== 0) return;
+  const own = replica.peerStatus();
+  const all = [...(cluster.founders ?? []), ...cluster.members()];
+  const holders = all.filter(({ incarnation }) => incarnation !== own.self.incarnation);
+  const unattested = (): readonly SlotName[] => [
+    ...new Set(holders.filter((one) => !rules.evidenceOf(one.incarnation)).map(({ slot }) => slot)),
+  ];
+  // Two followers may never have met.
+  await Promise.allSettled(unattested().map((slot) => network.greet(slot, own)));
+  // Only a founder knows who received the seed at the bootstrap.
+  if (cluster.founders === undefined || unattested().length > 0) {
+    const message = 'this replica has not attested every replica that has held the seed';
+    throw new PublicError('UNAVAILABLE', 'FOUNDERS_UNKNOWN', message, {
+      found: `not attested: ${unattested().join(', ') || 'the founders'}`,
+    });
+  }
+  const unlisted = holders.filter(({ incarnation }) => !rules.isAccepted(incarnation, manifest));
   if (unlisted.length === 0) return;
   const fields = {
     expected: 'a first manifest that accepts every replica, or a restart of all replicas',

@@ -1,12 +1,12 @@
 /** Which peers a replica without a manifest accepts while nodes run different firmware. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { toHex, utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { inProcessEvidenceProvider } from '@witan/tee-sim';
 import { commonVendor } from '@witan/tee-sim/testing';
 import { parseInitdata, type CoordinatorInitdata } from '../../src/initdata.ts';
 import type { ServiceContext } from '../../src/services/context.ts';
-import { refuseForeignCoordinators } from '../../src/services/refusals.ts';
+import { refuseUnlistedMembers } from '../../src/services/refusals.ts';
 import {
   OLD_TCB,
   OTHER_PROGRAM,
@@ -116,13 +116,19 @@ it('leaves the decision to the manifest once it has one (I1)', async () => {
 it('refuses a first manifest that does not accept a member that has the seed (I12)', async () => {
   const initdata = initdataWith([snpValues()]);
   const rules = rulesOf(await selfOf(at(NEW_TCB)(initdata), initdata), initdata);
-  await judge(rules, snp(initdata), 'replica', KEY);
-  const check = (minimumTcb: typeof TCB, generation: number) => {
-    const cluster = { generation, members: () => [{ slot: 'witan-1', incarnation: PEER }] };
-    const context = { rules, replica: { cluster } } as unknown as ServiceContext;
+  const founders = [{ slot: 'witan-1', incarnation: PEER }];
+  const greet = vi.fn<() => Promise<unknown>>(() => Promise.reject(new Error('unreachable')));
+  const check = (minimumTcb: typeof TCB, generation: number, more = {}) => {
+    const cluster = { generation, founders, members: () => [], ...more };
+    const replica = { cluster, peerStatus: () => ({ self: {} }) };
+    const context = { rules, replica, network: { greet } } as unknown as ServiceContext;
     const values = { ...snpValues(), hostData: toHex(digestOf(initdata)), minimumTcb };
-    return refuseForeignCoordinators(context, manifestWith([values], {}));
+    return refuseUnlistedMembers(context, cluster as never, manifestWith([values], {}));
   };
+  const unknown = { code: 'FOUNDERS_UNKNOWN' };
+  await expect(check(TCB, 0)).rejects.toMatchObject(unknown);
+  greet.mockImplementation(() => judge(rules, snp(initdata), 'replica', KEY));
+  await expect(check(TCB, 0, { founders: undefined })).rejects.toMatchObject(unknown);
   await expect(check(NEW_TCB, 0)).rejects.toMatchObject({
     code: 'COORDINATOR_NOT_LISTED',
     fields: { found: 'not accepted: witan-1' },

@@ -27,6 +27,7 @@ export interface AdmissionOptions {
   readonly slots: () => readonly SlotName[];
   /** Whether a manifest is active. Until then, all measured slot lists must agree. */
   readonly hasManifest: () => boolean;
+  readonly admitsBeforeManifest: boolean;
   /** Members as applied here. */
   readonly members: () => readonly PeerIdentity[];
   /** Returns the reason why a change would violate I2, or undefined if it is allowed. */
@@ -95,10 +96,21 @@ export class Admission {
     const misfit = this.#misfit(request);
     if (misfit !== undefined) return this.#refuse(misfit, request.self, from);
     const self = request.self;
+    const { hasManifest, admitsBeforeManifest } = this.#options;
+    if (!hasManifest() && !admitsBeforeManifest) return this.#beforeManifest(self);
     if (this.#options.members().some((peer) => peer.incarnation === self.incarnation)) {
       return { kind: 'admitted' };
     }
     return this.#change(() => this.#addLearner(self));
+  }
+
+  /** Only founders get the seed, so that the first manifest can check all its holders (I12). */
+  #beforeManifest({ slot, incarnation }: PeerIdentity): AdmissionAnswer {
+    const { engine, members, liveness } = this.#options;
+    const founder = members().find((peer) => peer.slot === slot);
+    if (founder?.incarnation === incarnation) return busy('GENESIS_PENDING');
+    const isLive = founder !== undefined && liveness.isLive(founder, engine.status());
+    return busy(isLive ? 'SLOT_HELD_BY_LIVE_INCARNATION' : 'FOUNDER_LOST');
   }
 
   /** Swaps in one learner that has caught up, if there is one whose slot is free. */

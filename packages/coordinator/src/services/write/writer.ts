@@ -31,6 +31,8 @@ export interface WriterOptions {
   readonly network: Pick<PeerNetwork, 'execute'>;
   readonly scheduler: Scheduler;
   readonly keepQuorum: QuorumGuard;
+  /** Throws unless this manifest may be that cluster's first. */
+  readonly checkFirstManifest?: (cluster: Cluster, manifest: Uint8Array) => Promise<void>;
   /** Waits until a write may be acknowledged; absent where replicating it is enough. */
   readonly acknowledge?: CheckpointWriter['acknowledge'] | undefined;
 }
@@ -135,6 +137,7 @@ export class Writer {
     timeoutMs: number,
   ): Promise<Forwarded> {
     const { network, scheduler } = this.#options;
+    if (cluster.generation === 0) await this.#checkFirst(cluster, operation);
     const answering = network.execute(leader, operation, timeoutMs);
     for (;;) {
       const answer = await within(scheduler, POLL_INTERVAL_MS, answering);
@@ -152,6 +155,7 @@ export class Writer {
     const { commands, acknowledge, scheduler, keepQuorum } = this.#options;
     // Its refusal has to arrive before the replica that forwarded the write gives up.
     const refuseAtMs = scheduler.monotonicMs() + Math.max(timeoutMs / 2, timeoutMs - REFUSAL_MS);
+    if (cluster.generation === 0) await this.#checkFirst(cluster, operation);
     const approvesFirst = operation.kind === 'approve' && cluster.generation === 0;
     const write = async (): Promise<Written | undefined> => {
       const prepared = await commands.prepare(cluster, operation);
@@ -172,6 +176,13 @@ export class Writer {
     const leftMs = Math.max(0, refuseAtMs - scheduler.monotonicMs());
     await acknowledge?.(cluster, written.index, leftMs);
     return written;
+  }
+
+  /** At each attempt and each hop, because the replicas may have bootstrapped again (I12). */
+  async #checkFirst(cluster: Cluster, operation: Operation): Promise<void> {
+    const change = operation.kind === 'approve' ? operation.action : operation;
+    if (change.kind !== 'set-manifest' && change.kind !== 'manifest') return;
+    await this.#options.checkFirstManifest?.(cluster, change.manifest);
   }
 
   async #order(
