@@ -88,3 +88,11 @@ export function generationFromWire(value: bigint): Generation {
 export function plainText(text: string, charsMax: number): string {
   return text.slice(0, charsMax).replaceAll(/[\p{Cc}\p{Cf}]/gu, ' ');
 }
+
+/** Absent if there are none. An initdata lists at most 16 peers. */
+export function retiredPeersFromWire(wire: readonly string[]): {
+  retiredPeers?: readonly string[];
+} {
+  const retiredPeers = wire.slice(0, 16).map((name) => plainText(name, 128));
+  return retiredPeers.length === 0 ? {} : { retiredPeers };
+}

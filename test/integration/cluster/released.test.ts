@@ -171,6 +171,15 @@ async function expectWhole(release: Release): Promise<void> {
   expect(checked, checked.stderr).toMatchObject({ code: 0 });
 }
 
+async function expectReplacedBuildNamed(endpoints: readonly string[]): Promise<void> {
+  const of = ['--endpoint', endpoints.join(), '--config-dir', join(directory, 'config')];
+  // Without a key, the rotation stops after its checks.
+  for (const command of [['verify'], ['rotate', 'seed', 'prepare']]) {
+    const { stderr } = await runWitan(...command, ...of);
+    expect(stderr).toMatch(/no longer lists:\n +snp with initdata [0-9a-f]{64}/);
+  }
+}
+
 it('has a recording of each release', () => {
   expect(OWN.map(({ commit }) => commit)).toEqual(
     expect.arrayContaining([FIRST.commit, SECOND.commit, THIRD.commit, FOURTH.commit]),
@@ -246,6 +255,7 @@ function testRecording(release: (typeof RELEASES)[number]): void {
       await waitUntilServing(current);
     }
     expect(await set(await manifestWith('after.json', upgrade.after))).toMatchObject({ ok: true });
+    await expectReplacedBuildNamed(current.endpoints);
     await expectWhole(release);
   });
 }

@@ -10,7 +10,7 @@ import {
 import { approvalMessage } from '@witan/transport';
 import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
-import { clusterIdFromWire, digestFromWire, plainText } from '../wire.ts';
+import { clusterIdFromWire, digestFromWire, plainText, retiredPeersFromWire } from '../wire.ts';
 import { checkRoot, type Anchors } from '../connection/anchors.ts';
 
 /** A step, as the cluster recorded it. */
@@ -64,6 +64,8 @@ export interface RotationsAnswer {
   readonly seed: SeedProgress;
   /** Whether a new generation of sealing keys is still to begin. */
   readonly sealingPending: boolean;
+  /** Coordinators that the replica's initdata lists under `peers`, and the manifest does not. */
+  readonly retiredPeers?: readonly string[];
 }
 
 /** The root CAs that clients of the workloads have to trust. */
@@ -106,6 +108,7 @@ export async function fetchRotations(
     meshCa: caFromWire(wire.meshCa),
     seed: seedFromWire(wire.seed),
     sealingPending: wire.sealingPending,
+    ...retiredPeersFromWire(wire.retiredPeers),
   };
 }
 

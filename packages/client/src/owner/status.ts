@@ -15,7 +15,7 @@ import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
 import { recoveryView, type RecoveryView } from './recovery.ts';
 import { type ReplicaPhase, phaseOf } from '../connection/why-not-served.ts';
-import { markFromWire, plainText } from '../wire.ts';
+import { markFromWire, plainText, retiredPeersFromWire } from '../wire.ts';
 
 /** A member as the answering replica sees it. */
 export interface ReplicaMember {
@@ -73,6 +73,8 @@ export interface ReplicaStatus {
   readonly floorKeeper?: FloorKeeperView;
   /** Its most recent refusals of evidence, newest first; absent if there are none. */
   readonly refusedAttestations?: readonly RefusedAttestation[];
+  /** Coordinators that the replica's initdata lists under `peers`, and the manifest does not. */
+  readonly retiredPeers?: readonly string[];
 }
 
 /** Attestations that a replica refused for the same reasons. */
@@ -208,6 +210,7 @@ export async function fetchStatus(
     ...(recovery === undefined ? {} : { recovery }),
     ...(wire.sealing === undefined ? {} : { sealing: sealingView(wire.sealing) }),
     ...(wire.floorKeeper === undefined ? {} : { floorKeeper: floorView(wire.floorKeeper) }),
+    ...retiredPeersFromWire(wire.retiredPeers),
     ...(refusedAttestations.length > 0 && { refusedAttestations }),
   };
 }

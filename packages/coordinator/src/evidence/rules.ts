@@ -38,6 +38,7 @@ import type { ChannelVerifier, Verification, VerificationRequest } from '@witan/
 import { GpuRules } from '../gpus/gpu-rules.ts';
 import type { GpuClaims } from '../gpus/require-gpus.ts';
 import type { AttestationRefusal, CountedRefusal, RefusedAttestations } from './refused.ts';
+import { retiredPeers } from './retired-peers.ts';
 import { appraiseSameBuild, type SelfEvidence } from './self.ts';
 import { isSamePodVm } from './similar.ts';
 import { isTwin } from './twin.ts';
@@ -303,6 +304,11 @@ export class Rules implements PeerAppraisal {
       this.#digests.set(fitting, digest);
     }
     return digest;
+  }
+
+  /** The Coordinators that a restarted replica would join through, although owners removed them. */
+  retiredPeers(): string[] {
+    return retiredPeers(this.#options.listed, this.#options.manifest());
   }
 
   /** The most recent refusals, newest first. */

@@ -136,3 +136,14 @@ it('refuses a first manifest that does not accept a member that has the seed (I1
   await expect(check(TCB, 0)).resolves.toBeUndefined();
   await expect(check(NEW_TCB, 1)).resolves.toBeUndefined();
 });
+
+it('names the peers in its initdata that the manifest has dropped (I13)', async () => {
+  const replaced = { ...snpValues(), hostData: 'ab'.repeat(32) };
+  const initdata = initdataWith([replaced, snpValues()]);
+  const own = { ...snpValues(), hostData: toHex(digestOf(initdata)) };
+  const self = await selfOf(snp(initdata), initdata);
+  const retired = (...listed: (typeof own)[]) =>
+    rulesOf(self, initdata, manifestWith(listed, {})).retiredPeers();
+  expect(retired(own, replaced)).toEqual([]);
+  expect(retired(own)).toEqual([`snp with initdata ${replaced.hostData}`]);
+});

@@ -11,6 +11,7 @@ import type {
 import type { ValidatedManifest } from '@witan/manifest';
 import { adviceOnOverlaps } from '../../applications/clashes.ts';
 import { onlyApplication } from '../../applications/parts.ts';
+import { noteRetiredPeers } from '../../checks/retired-peers.ts';
 import type { CommandContext } from '../../context.ts';
 import { describeKeeper, newestKeeper } from '../../output/floor-text.ts';
 import {
@@ -92,6 +93,10 @@ export async function verify(context: CommandContext, options: VerifyOptions): P
     json,
     describe(report, { isPinned, nameOf, verbose, workloads, keeper, review, protections }),
   );
+  const retired = statuses.flatMap((one) =>
+    one.kind === 'ok' ? (one.status.retiredPeers ?? []) : [],
+  );
+  if (retired.length > 0) noteRetiredPeers(context, retired);
   const findings = checked.ok
     ? await diagnose(context, options, { client, answers: statuses }, application?.name)
     : undefined;

@@ -50,6 +50,7 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
         rootCertificates: [view.rootCertificate, rotations.root.beside].filter(
           (one) => one !== undefined,
         ),
+        retiredPeers: context.rules.retiredPeers(),
         sealingPending: cluster.isRekeyingDue,
         ...(manifest === undefined ? {} : { highWaterMark: context.signing.mark(cluster) }),
       };

@@ -51,6 +51,7 @@ export function statusOf(
     version: context.version,
     ...mark,
     simulated: context.simulatedSelf,
+    retiredPeers: context.rules.retiredPeers(),
     refusedAttestations: context.rules
       .recentRefusals()
       .map(({ checks, count, lastMs, ...peer }) => {

@@ -267,6 +267,13 @@ export declare type GetRotationsResponse = Message<"witan.user.v1.GetRotationsRe
    * @generated from field: repeated bytes root_certificates = 10;
    */
   rootCertificates: Uint8Array[];
+
+  /**
+   * Coordinators that this replica's initdata lists under `peers`, and the manifest does not.
+   *
+   * @generated from field: repeated string retired_peers = 40;
+   */
+  retiredPeers: string[];
 };
 
 /**

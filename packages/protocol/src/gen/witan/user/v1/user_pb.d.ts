@@ -769,6 +769,13 @@ export declare type GetStatusResponse = Message<"witan.user.v1.GetStatusResponse
    * @generated from field: repeated witan.user.v1.GetStatusResponse.Limit limits = 30;
    */
   limits: GetStatusResponse_Limit[];
+
+  /**
+   * Coordinators that this replica's initdata lists under `peers`, and the manifest does not.
+   *
+   * @generated from field: repeated string retired_peers = 40;
+   */
+  retiredPeers: string[];
 };
 
 /**
