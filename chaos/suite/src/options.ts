@@ -1,5 +1,6 @@
 /** The options of `npm run chaos`, and what is said to those who mistype them. */
 import { parseArgs } from 'node:util';
+import { TIMINGS } from '@witan/tee-sim';
 import { SuiteError } from './errors.ts';
 import type { RunSettings } from './report/events.ts';
 
@@ -14,6 +15,8 @@ Usage: npm run chaos -- [options]
   --seed S              random seed, an integer (default: chosen at random and printed)
   --on WHERE            processes (default), or kubernetes: the cluster of KUBECONFIG
   --network HOW         namespaces (default where they can be made) or proxies; for processes
+  --timing NAME         how long a report takes: instant (default), tdx, snp or snp-throttled;
+                        for processes
   --load-images COMMAND with kubernetes: puts the images of the file {} on all nodes, such as
                         "kind load image-archive {}"; omit it if they are already loaded
   --stop-node COMMAND   with kubernetes: switches the node {} off, such as "docker stop {}"
@@ -56,6 +59,7 @@ const OPTIONS = {
   seed: { type: 'string' },
   on: { type: 'string' },
   network: { type: 'string' },
+  timing: { type: 'string' },
   'load-images': { type: 'string' },
   'stop-node': { type: 'string' },
   'start-node': { type: 'string' },
@@ -88,7 +92,12 @@ export function parseOptions(
     const expected = 'no --network with --on kubernetes, whose network is its own';
     throw refused('--network', network, expected, '--on kubernetes');
   }
+  const timing = choice('--timing', values.timing, TIMINGS);
+  if (on === 'kubernetes' && timing !== undefined) {
+    throw refused('--timing', timing, 'no --timing with --on kubernetes', '--timing tdx');
+  }
   return {
+    ...(timing && { timing }),
     scenarios: scenariosOf(values.scenario, known),
     minutes: minutesOf(values.minutes ?? String(minutes)),
     seed: seedOf(values.seed ?? String(newSeed)),

@@ -1,6 +1,6 @@
 /** Plays the scenarios of a run, one after the other. */
 import { join } from 'node:path';
-import { REPOSITORY_ROOT } from '@witan/tee-sim';
+import { REPOSITORY_ROOT, TIMING_VARIABLE } from '@witan/tee-sim';
 import { clockMs } from './operation.ts';
 import { openPods } from './open-pods.ts';
 import { openProcesses, type OpenFixture } from './open-fixture.ts';
@@ -30,7 +30,10 @@ export const PLAYABLE: readonly (Scenario | Drill | typeof MESH | typeof OPERATO
 
 /** A run that is interrupted has the scenarios that had ended. */
 export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise<RunReport> {
-  const { seed, signal, directory } = settings;
+  const { seed, signal, directory, timing } = settings;
+  // Every cluster of the run inherits it, those of the drills too.
+  if (timing !== undefined) process.env[TIMING_VARIABLE] = timing;
+  const timingFlag = timing ? ` --timing ${timing}` : '';
   const { order: chosen, isSample } = planRun(PLAYABLE, settings);
   const openFixture = fixtureOf(settings);
   const facts = runFacts(seed);
@@ -40,7 +43,7 @@ export async function runSuite(settings: RunSettings, onEvent: OnEvent): Promise
     if (signal.aborted) break;
     const shareMs = (untilMs - clockMs()) / (chosen.length - index);
     const lastsMs = Math.max(0, shareMs - AROUND_MS);
-    const replay = `--scenario ${scenario.name} --seed ${seed}`;
+    const replay = `--scenario ${scenario.name} --seed ${seed}${timingFlag}`;
     if (isSample && index > 0 && untilMs - clockMs() < SCENARIO_MS.processes / 2) {
       const skipped = 'no time was left; increase --minutes';
       scenarios.push({ ...blank(scenario, { seed, replay }), verdict: 'skipped', skipped });

@@ -1,6 +1,5 @@
 /** Appraises evidence against a list of reference values; one matching entry is enough. */
 import type { Crypto, ErrorFields, UnixMillis } from '@witan/core';
-import { batchExpectation, batchMember } from './azure/batch.ts';
 import type { AzureExpectation } from './azure/policy.ts';
 import {
   concludeSnpAzure,
@@ -10,6 +9,7 @@ import {
   type EstablishedAzSnp,
   type EstablishedAzTdx,
 } from './azure/verify.ts';
+import { batchExpectation, batchMember, batchReportData } from './batch.ts';
 import type { Check, Finding, RefusedVerdict, Verdict } from './claims.ts';
 import type { AttestationErrorCode } from './errors.ts';
 import type { Evidence } from './evidence.ts';
@@ -150,13 +150,13 @@ function judge(
 ): Verdict<Claims> {
   if (entry.tee !== evidence.kind) return otherTee(evidence.kind, entry.tee);
   if (established.kind === 'refused') return established.verdict;
+  const { others = [] } = evidence;
   if (established.tee === 'snp' && entry.tee === 'snp') {
-    return concludeSnp(established, entry, expectedReportData);
+    return concludeSnp(established, entry, batchReportData(expectedReportData, others, crypto));
   }
   if (established.tee === 'tdx' && entry.tee === 'tdx') {
-    return concludeTdx(established, entry, expectedReportData);
+    return concludeTdx(established, entry, batchReportData(expectedReportData, others, crypto));
   }
-  const others = 'others' in evidence ? evidence.others : [];
   const members = [...others, batchMember(expectedReportData, crypto)];
   const expected = azureExpectation ?? batchExpectation(members, crypto);
   if (established.tee === 'az-snp' && entry.tee === 'az-snp') {

@@ -36,6 +36,8 @@ import type { TdxEndorsements } from './tdx/options.ts';
 export interface SnpEvidence {
   readonly kind: 'snp';
   readonly report: Uint8Array;
+  /** The other members of its batch. */
+  readonly others?: readonly string[];
   readonly endorsements: SnpEndorsements;
 }
 
@@ -43,6 +45,8 @@ export interface SnpEvidence {
 export interface TdxEvidence {
   readonly kind: 'tdx';
   readonly quote: Uint8Array;
+  /** The other members of its batch. */
+  readonly others?: readonly string[];
   readonly endorsements: TdxEndorsements;
 }
 
@@ -71,6 +75,8 @@ const KIND_SNP = 1;
 const KIND_TDX = 2;
 const KIND_AZ_SNP = 3;
 const KIND_AZ_TDX = 4;
+/** The other members of a batch, at least one, and then whole evidence of kind 1 or 2. */
+const KIND_BATCH = 5;
 const SHA256_BYTES = 32;
 
 /** The endorsements in the order of their encoding, with their limits in bytes. */
@@ -102,6 +108,11 @@ type Parts<Name extends string> = { readonly [Part in Name]?: Uint8Array };
  */
 export function encodeEvidence(evidence: Evidence): Uint8Array<ArrayBuffer> {
   if ('tpmQuote' in evidence) return encodeAzure(evidence);
+  const { others = [], ...single } = evidence;
+  if (others.length > 0) {
+    const head = Uint8Array.of(ENCODING_VERSION, KIND_BATCH);
+    return concatBytes(head, encodeDigests(others.map(fromHex)), encodeEvidence(single));
+  }
   if (evidence.kind === 'tdx') {
     const { quote, endorsements } = evidence;
     const head = encodeBytes('quote', quote, TDX_QUOTE_BYTES_MAX);
@@ -143,7 +154,7 @@ export function decodeEvidence(bytes: Uint8Array): Evidence {
   }
 }
 
-function readEvidence(reader: CanonicalReader): Evidence {
+function readEvidence(reader: CanonicalReader, isInBatch: boolean = false): Evidence {
   const version = reader.u8();
   const kind = reader.u8();
   if (version === ENCODING_VERSION && kind === KIND_SNP) {
@@ -154,6 +165,13 @@ function readEvidence(reader: CanonicalReader): Evidence {
     const quote = reader.bytes(TDX_QUOTE_BYTES_MAX);
     return { kind: 'tdx', quote, endorsements: readParts(reader, TDX_PARTS) };
   }
+  const found = `version ${version}, kind ${kind}`;
+  if (isInBatch) throw malformed('a SEV-SNP report or a TDX quote in a batch', found);
+  if (version === ENCODING_VERSION && kind === KIND_BATCH) {
+    const others = readOthers(reader);
+    if (others.length === 0) throw malformed('other members in a batch', 'none');
+    return { ...readEvidence(reader, true), others };
+  }
   if (version === ENCODING_VERSION && kind === KIND_AZ_SNP) {
     return { kind: 'az-snp', ...readVtpm(reader), endorsements: readParts(reader, SNP_PARTS) };
   }
@@ -161,23 +179,30 @@ function readEvidence(reader: CanonicalReader): Evidence {
     const parts = { ...readVtpm(reader), quote: reader.bytes(TDX_QUOTE_BYTES_MAX) };
     return { kind: 'az-tdx', ...parts, endorsements: readParts(reader, TDX_PARTS) };
   }
-  throw new AttestationError('EVIDENCE_MALFORMED', {
-    expected: `version ${ENCODING_VERSION}, kind ${KIND_SNP} to ${KIND_AZ_TDX}`,
-    found: `version ${version}, kind ${kind}`,
-  });
+  throw malformed(`version ${ENCODING_VERSION}, kind ${KIND_SNP} to ${KIND_BATCH}`, found);
+}
+
+function malformed(expected: string, found: string): AttestationError {
+  return new AttestationError('EVIDENCE_MALFORMED', { expected, found });
+}
+
+function encodeDigests(list: readonly Uint8Array[]): Uint8Array {
+  return new CanonicalWriter().list(list, (writer, one) => writer.fixed(one)).finish();
+}
+
+function readOthers(reader: CanonicalReader): readonly string[] {
+  return reader.list(BATCH_MEMBERS_MAX - 1, (inner) => toHex(inner.fixed(SHA256_BYTES)));
 }
 
 function encodeAzure(evidence: AzureEvidence): Uint8Array<ArrayBuffer> {
   const { kind, hclReport, tpmQuote, others = [] } = evidence;
-  const digests = (list: readonly Uint8Array[]): Uint8Array =>
-    new CanonicalWriter().list(list, (writer, one) => writer.fixed(one)).finish();
   const vtpm = concatBytes(
     Uint8Array.of(ENCODING_VERSION, kind === 'az-snp' ? KIND_AZ_SNP : KIND_AZ_TDX),
     encodeBytes('hclReport', hclReport, HCL_REPORT_BYTES_MAX),
     encodeBytes('message', tpmQuote.message, TPM_ATTEST_BYTES_MAX),
     encodeBytes('signature', tpmQuote.signature, TPM_SIGNATURE_BYTES_MAX),
-    digests(tpmQuote.pcrs),
-    digests(others.map(fromHex)),
+    encodeDigests(tpmQuote.pcrs),
+    encodeDigests(others.map(fromHex)),
   );
   if (kind === 'az-snp') return concatBytes(vtpm, encodeParts(evidence.endorsements, SNP_PARTS));
   const quote = encodeBytes('quote', evidence.quote, TDX_QUOTE_BYTES_MAX);
@@ -185,16 +210,14 @@ function encodeAzure(evidence: AzureEvidence): Uint8Array<ArrayBuffer> {
 }
 
 function readVtpm(reader: CanonicalReader): Omit<AzureEvidence, 'kind' | 'endorsements'> {
-  const digests = (countMax: number): readonly Uint8Array[] =>
-    reader.list(countMax, (inner) => inner.fixed(SHA256_BYTES));
   return {
     hclReport: reader.bytes(HCL_REPORT_BYTES_MAX),
     tpmQuote: {
       message: reader.bytes(TPM_ATTEST_BYTES_MAX),
       signature: reader.bytes(TPM_SIGNATURE_BYTES_MAX),
-      pcrs: digests(TPM_PCR_COUNT_MAX),
+      pcrs: reader.list(TPM_PCR_COUNT_MAX, (inner) => inner.fixed(SHA256_BYTES)),
     },
-    others: digests(BATCH_MEMBERS_MAX - 1).map(toHex),
+    others: readOthers(reader),
   };
 }
 

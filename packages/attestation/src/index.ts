@@ -70,7 +70,7 @@ export { parseTdvf, tdxMrTd, type TdvfSection } from './tdx/launch/firmware.ts';
 export { kernelImageDigest } from './tdx/launch/kernel.ts';
 export { rtmrOf, tdxRtmr1, tdxRtmr2, utf16 } from './tdx/launch/registers.ts';
 export type { AzureClaims } from './azure-claims.ts';
-export * from './azure/batch.ts';
+export * from './batch.ts';
 export { azureEvidenceOf, parseAzureEvidence, tpmQuoteOf } from './azure/evidence.ts';
 export type { AzSnpEvidence, AzTdxEvidence, AzureEvidence } from './azure/evidence.ts';
 export * from './azure/files.ts';

@@ -2,7 +2,7 @@
  * Wires up one Coordinator: evidence, channel, replica and services. All adapters are chosen here.
  */
 import { parseReferenceValues } from '@witan/attestation';
-import type { EvidenceProvider } from '@witan/evidence';
+import { proveWith, type EvidenceProvider } from '@witan/evidence';
 import { fromHex, type ClusterId } from '@witan/core';
 import type { ProgramEndorsements } from '@witan/evidence';
 import {
@@ -37,7 +37,7 @@ import { VERSION } from './version.ts';
 import { LeaderCommands } from './commands/leader-commands.ts';
 import { parseInTurns } from './commands/parse-in-turns.ts';
 import { historyPublicKey } from './commands/seed-parts.ts';
-import { endorsementsOf, proverOf } from './evidence/endorsements.ts';
+import { endorsementsOf } from './evidence/endorsements.ts';
 import { ActiveManifest } from './evidence/active-manifest.ts';
 import { Reverification } from './evidence/reverification.ts';
 import { Rules, type PeerClaims } from './evidence/rules.ts';
@@ -219,7 +219,7 @@ class Wiring {
         certificatePem: identity.tlsCertificatePem,
         spkiDer: identity.spkiDer,
       },
-      prover: proverOf(endorsements.provider(options.evidenceProvider)),
+      prover: this.#createProver(),
     };
     this.#network = this.#createNetwork(channel);
     const parseManifest = rememberingParser({ parseReferenceValues, crypto: nodeCrypto });
@@ -242,6 +242,12 @@ class Wiring {
     });
     this.#server = this.#createServer(channel);
     this.#reverification = this.#createReverification();
+  }
+
+  #createProver(): ChannelProver {
+    const provider = this.#endorsements.provider(this.#options.evidenceProvider);
+    const prove = proveWith(provider, (presented) => this.#rules.recordOwn(presented));
+    return { evidenceTypes: [provider.kind], prove };
   }
 
   #createReverification(): Reverification {
@@ -327,7 +333,6 @@ class Wiring {
       connect: attestedPeers({
         ...channel,
         verifier: () => this.#rules.replicaVerifier(),
-        hasVtpm: () => this.#rules.hasVtpm(),
       }),
       cluster: () => this.#active.cluster,
       members: () => this.#active.cluster?.members() ?? [],

@@ -8,6 +8,7 @@ import { isAzureKind, parseReferenceValues, type ReferenceValues } from '@witan/
 import { createClient, type Client, type ReplicaStatus } from '@witan/client';
 import {
   builtFrom,
+  hasSlowReports,
   installedProgram,
   REPOSITORY_ROOT,
   type GuestExit,
@@ -73,9 +74,10 @@ export async function clientOf(
   timeoutMs = 15_000,
 ): Promise<Client> {
   const coordinators = await coordinatorValues(cluster);
-  const times = coordinators.some(({ tee }) => isAzureKind(tee))
-    ? { timeoutMs: timeoutMs + 20_000 }
-    : { timeoutMs, connectTimeoutMs: 3_000 };
+  const times =
+    hasSlowReports() || coordinators.some(({ tee }) => isAzureKind(tee))
+      ? { timeoutMs: timeoutMs + 20_000 }
+      : { timeoutMs, connectTimeoutMs: 3_000 };
   return createClient({ endpoints, coordinators, ...times });
 }
 

@@ -2,7 +2,14 @@
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { cachedEntry, connectTeeSim, modulePath, type TeeSimClient } from '@witan/tee-sim';
+import {
+  cachedEntry,
+  connectTeeSim,
+  modulePath,
+  TIMING_VARIABLE,
+  timingOf,
+  type TeeSimClient,
+} from '@witan/tee-sim';
 import { DevClusterError } from './errors.ts';
 import type { Layout } from './layout.ts';
 
@@ -22,6 +29,7 @@ export async function startTeeSim(
   layout: Layout,
   options: { readonly exitWithParent: boolean; readonly allowOverrides?: boolean },
 ): Promise<{ readonly client: TeeSimClient; readonly pid: number }> {
+  const timing = timingOf(process.env);
   const main = await cachedEntry(modulePath('packages/tee-sim/src/main.ts', 'hardware'));
   const log = await open(layout.teeLog, 'a', 0o600);
   const flags = [
@@ -35,6 +43,7 @@ export async function startTeeSim(
       PATH: process.env['PATH'] ?? '',
       NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
       WITAN_TEST_BUNDLES: process.env['WITAN_TEST_BUNDLES'],
+      ...(timing !== 'instant' && { [TIMING_VARIABLE]: timing }),
     },
   });
   let exited = false;

@@ -5,6 +5,7 @@
  */
 export { AttesterError, type AttesterErrorCode } from './guest/errors.ts';
 export * from './guest/provider.ts';
+export * from './guest/prover.ts';
 export * from './guest/guest-provider.ts';
 export * from './guest/tsm-provider.ts';
 export { nodeTsmFileSystem, type TsmFileSystem } from './guest/file-system.ts';

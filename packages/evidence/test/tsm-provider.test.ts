@@ -252,8 +252,8 @@ describe('the caller', () => {
     };
     const { tsm, outcome } = await collect({ before }, {}, { signal: controller.signal });
     expect(codeOf(outcome)).toBe('ATTESTER_ABORTED');
-    expect(tsm.log.at(-1)).toBe('rmdir');
-    expect(tsm.items.size).toBe(0);
+    await expect.poll(() => tsm.items.size).toBe(0);
+    expect(tsm.log).not.toContain('read outblob');
   });
 
   it('can give up while waiting for a busy TEE', async () => {

@@ -51,3 +51,5 @@ export {
 export { CONTROL_LIMITS } from './wire/control.ts';
 export type { GuestExit, GuestSignal, GuestStatus } from './wire/control.ts';
 export { INITDATA_VARIABLE, TSM_FD_VARIABLE } from './wire/guest-link.ts';
+export * from './hardware/timing.ts';
+export { proveWith } from '@witan/evidence';

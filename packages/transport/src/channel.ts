@@ -24,8 +24,15 @@ export interface ChannelIdentity {
 
 /** Makes evidence over 64 bytes of report data; bytes are opaque to the channel. */
 export interface ChannelProver {
-  /** @param signal aborted when the handshake ends and the evidence is no longer needed */
-  prove(reportData: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+  /**
+   * @param signal aborted when the handshake ends and the evidence is no longer needed
+   * @param verifier what the peer says of itself in HELLO; unverified
+   */
+  prove(
+    reportData: Uint8Array,
+    signal: AbortSignal,
+    verifier?: { readonly role: Role; readonly evidenceTypes: readonly string[] },
+  ): Promise<Uint8Array>;
   /** Evidence types it can produce: 1 to 8 names of lower-case letters, digits and hyphens. */
   readonly evidenceTypes: readonly string[];
 }

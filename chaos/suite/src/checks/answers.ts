@@ -2,7 +2,7 @@
 import { isTrustFailure, type ClientErrorCode } from '@witan/client';
 import type { Answers, Operation } from '../operation.ts';
 import type { CheckResult } from '../report/run-report.ts';
-import { CALL_MS } from '../work/caller.ts';
+import { callMs } from '../work/caller.ts';
 import { Claim } from './claim.ts';
 
 /** A busy machine ends a call late. What hangs does so for much longer than this. */
@@ -75,7 +75,7 @@ export function issuedBy(
 
 const DEADLINES = new Claim(
   'deadlines',
-  `No call hangs beyond its ${CALL_MS / 1000} s, whatever happens to the cluster.`,
+  'No call hangs beyond its timeout, whatever happens to the cluster.',
 );
 
 /** Nothing hangs. */
@@ -88,7 +88,7 @@ export function checkDeadlines(operations: readonly Operation[]): CheckResult {
   }
   if (longest === undefined) return DEADLINES.isOpen('there were no calls');
   const found = `the longest took ${Math.round(lengthOf(longest))} ms`;
-  if (lengthOf(longest) <= CALL_MS + OVERRUN_MS) return DEADLINES.holds(found);
+  if (lengthOf(longest) <= callMs() + OVERRUN_MS) return DEADLINES.holds(found);
   return DEADLINES.isBroken(found, [longest]);
 }
 

@@ -1,4 +1,5 @@
 /** What a run is asked for, and what it tells while it goes on. */
+import type { Timing } from '@witan/tee-sim';
 import type { CheckResult, FaultSpan, LeaderSpan, Sample, ScenarioReport } from './run-report.ts';
 
 /** What a user may ask of a run. */
@@ -12,6 +13,8 @@ export interface RunSettings {
   readonly on: 'processes' | 'kubernetes' | undefined;
   /** Undefined lets the suite choose. */
   readonly network: 'namespaces' | 'proxies' | undefined;
+  /** Of the simulated hardware's reports. */
+  readonly timing?: Timing;
   /** How nodes are handled, where pods are played. */
   readonly pods: {
     /** Command that puts the images of the file `{}` on all nodes. */

@@ -1,11 +1,19 @@
 /** One client that makes one call at a time, and notes what became of it. */
 import { createClient, type Client, type ClientOptions } from '@witan/client';
+import { hasSlowReports } from '@witan/tee-sim';
 import { clockMs, type ActionName, type Actions, type Answers } from '../operation.ts';
 import type { Operation, Outcome } from '../operation.ts';
 import { mayHaveHappened, outcomeOf } from './outcomes.ts';
 
 /** Every call has this long, with all its attempts. */
-export const CALL_MS: number = 3_000;
+const CALL_MS = 3_000;
+/** Added if reports are slow. A handshake waits for up to four, and gets half of the time. */
+const SLOW_REPORTS_MS = 9_000;
+
+/** The timeout of a call. */
+export function callMs(): number {
+  return CALL_MS + (hasSlowReports() ? SLOW_REPORTS_MS : 0);
+}
 
 /** Calls that change nothing, whatever becomes of them. */
 const READS: ReadonlySet<ActionName> = new Set<ActionName>(['lookUp', 'readHistory', 'receipt']);
@@ -29,7 +37,7 @@ export class Caller {
     this.#options = options;
     this.client = createClient({
       ...options.connection,
-      timeoutMs: CALL_MS,
+      timeoutMs: callMs(),
       onEvent: (event) => {
         if (event.kind === 'attempt-failed') this.#isOpen ||= mayHaveHappened(event.error);
       },

@@ -6,9 +6,9 @@
 import { createHash, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeEvidence, parseReferenceValues } from '@witan/attestation';
+import { parseReferenceValues } from '@witan/attestation';
 import type { Client, Credentials } from '@witan/client';
-import { simulatedProgramProvider } from '@witan/tee-sim';
+import { proveWith, simulatedProgramProvider } from '@witan/tee-sim';
 import type { Answers } from '../operation.ts';
 import { Caller } from './caller.ts';
 import type { GuestSettings } from './program.ts';
@@ -56,8 +56,7 @@ function callerOf(number: number, slot: string, endpoints: readonly string[]): C
       coordinators,
       prover: {
         evidenceTypes: ['snp', 'tdx'],
-        prove: async (reportData, signal) =>
-          encodeEvidence(await provider.collect(reportData, { signal })),
+        prove: proveWith(provider),
       },
     },
     record: (operation) => process.stdout.write(`${JSON.stringify(operation)}\n`),

@@ -1,5 +1,5 @@
 /** Connects a pod to a Coordinator whose build it may not know yet (I12). */
-import { EVIDENCE_KINDS } from '@witan/attestation';
+import { VERIFIABLE_TYPES } from '@witan/attestation';
 import {
   RemoteError,
   TransportError,
@@ -27,7 +27,7 @@ export type Dial = (
 
 /** Accepts any peer. Use the channel only for data that needs no trust. */
 export const UNVERIFIED: ChannelVerifier<CoordinatorClaims> = {
-  evidenceTypes: EVIDENCE_KINDS,
+  evidenceTypes: VERIFIABLE_TYPES,
   verify: () =>
     Promise.resolve({ ok: true, claims: undefined, validUntilMs: Number.MAX_SAFE_INTEGER }),
 };

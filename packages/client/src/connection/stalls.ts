@@ -98,9 +98,9 @@ export async function raceConnections<Claims>(
 function timed(prover: ChannelProver, onProved: (waitMs: number) => void): ChannelProver {
   return {
     evidenceTypes: prover.evidenceTypes,
-    prove: async (reportData, signal) => {
+    prove: async (...request) => {
       const startedMs = performance.now();
-      const evidence = await prover.prove(reportData, signal);
+      const evidence = await prover.prove(...request);
       onProved(STALL_MS + ATTESTATION_FACTOR * (performance.now() - startedMs));
       return evidence;
     },

@@ -4,7 +4,7 @@ import {
   AttestationError,
   decodeEvidence,
   describeRefusal,
-  EVIDENCE_KINDS,
+  VERIFIABLE_TYPES,
   type AppraisalResult,
   type Claims,
   type Evidence,
@@ -47,7 +47,7 @@ export function coordinatorVerifier(
   settings: AppraisalSettings,
 ): ChannelVerifier<CoordinatorClaims> {
   return {
-    evidenceTypes: EVIDENCE_KINDS,
+    evidenceTypes: VERIFIABLE_TYPES,
     verify: (request) => verdictOn(request, coordinators, settings),
   };
 }

@@ -1,17 +1,14 @@
 /** Adds endorsements to this replica's evidence, and logs the events of the endorsement cache. */
-import { encodeEvidence } from '@witan/attestation';
-import { NVIDIA_OCSP, type EvidenceProvider } from '@witan/evidence';
 import { describeError, type Sha256Hex } from '@witan/core';
 import {
+  NVIDIA_OCSP,
   openEndorsements,
   type EndorsementEvent,
   type EndorsementSettings,
   type ProgramEndorsements,
 } from '@witan/evidence';
 import { systemClock } from '@witan/keys';
-import type { ChannelProver } from '@witan/transport';
 import type { EventLog } from '@witan/telemetry';
-import type { CoordinatorTee } from './self.ts';
 
 /** The sources of endorsements, and the roots that may sign them. */
 export interface EndorsementsOptions {
@@ -32,15 +29,6 @@ export function endorsementsOf({ log, ...options }: EndorsementsOptions): Progra
       logEndorsement(event, log);
     },
   });
-}
-
-/** Creates a channel prover from an evidence provider. */
-export function proverOf(provider: EvidenceProvider<CoordinatorTee>): ChannelProver {
-  return {
-    evidenceTypes: [provider.kind],
-    prove: async (reportData, signal) =>
-      encodeEvidence(await provider.collect(reportData, { signal })),
-  };
 }
 
 /** Constant messages, the endorsement's name as a field. */

@@ -7,7 +7,7 @@ import {
   appraise,
   decodeEvidence,
   describeRefusal,
-  EVIDENCE_KINDS,
+  VERIFIABLE_TYPES,
   failedCheckCodes,
   isAzureKind,
   measuredConfigDigest,
@@ -19,6 +19,7 @@ import {
   type AppraisalResult,
   type Claims,
   type Evidence,
+  type PresentedEvidence,
   type ReferenceValues,
 } from '@witan/attestation';
 import type { EndorsementSource } from '@witan/evidence';
@@ -102,12 +103,6 @@ const SIGNATURES_MAX = 16_384;
 /** Replicas whose evidence is kept. Each new verdict on a connection refreshes its entry. */
 const REPLICAS_MAX = 256;
 
-/** Evidence that a replica presented on a channel, and the report data that binds it to its key. */
-export interface PresentedEvidence {
-  readonly evidence: Evidence;
-  readonly reportData: Uint8Array;
-}
-
 /** Workloads by kind of hardware and digest of the configuration that they accept. */
 type Configurations = ReadonlyMap<string, readonly Workload[]>;
 
@@ -138,8 +133,10 @@ export class Rules implements PeerAppraisal {
   readonly #digests = new WeakMap<readonly Workload[], string>();
   /** By incarnation. */
   readonly #replicas = new LruMap<string, PresentedEvidence>(REPLICAS_MAX);
+  #own: PresentedEvidence;
 
   constructor(options: RulesOptions) {
+    this.#own = options.self.presented;
     this.#options = options;
     this.#crypto = rememberingSignatures(options.crypto, SIGNATURES_MAX);
     this.gpus = new GpuRules({ ...options, crypto: this.#crypto });
@@ -147,7 +144,6 @@ export class Rules implements PeerAppraisal {
 
   /** Whether this replica meets a manifest's rule for Coordinators. */
   async meetsOwn(manifest: ValidatedManifest): Promise<AppraisalResult> {
-    // Collect fresh evidence: the endorsements from startup may have expired.
     const { evidence, reportData } = await this.ownEvidence();
     return this.#appraise(evidence, reportData, manifest.coordinators);
   }
@@ -161,13 +157,6 @@ export class Rules implements PeerAppraisal {
       const claims: PeerClaims = { kind: 'replica', claims: result.claims, rule };
       return { ok: true, claims, validUntilMs: result.validUntil };
     });
-  }
-
-  /** Whether this replica or a peer that it accepts can run on Azure, where handshakes are slow. */
-  hasVtpm(): boolean {
-    const { self, listed, manifest } = this.#options;
-    const values = [...self.selfSimilar, ...(manifest()?.coordinators ?? listed)];
-    return values.some(({ tee }) => isAzureKind(tee));
   }
 
   /**
@@ -204,14 +193,15 @@ export class Rules implements PeerAppraisal {
     return this.#replicas.peek(peer);
   }
 
-  /** Fresh evidence of this replica. */
+  /** Records the evidence that this replica has just made for a handshake. */
+  recordOwn(presented: PresentedEvidence): void {
+    this.#own = presented;
+  }
+
+  /** This replica's last report, with current endorsements. A write cannot wait for a new one. */
   async ownEvidence(): Promise<PresentedEvidence> {
-    const { evidence, reportData } = await this.#options.self.collect();
-    // A vTPM's evidence is reused, so its endorsements may have expired.
-    return {
-      evidence: 'tpmQuote' in evidence ? await this.complete(evidence) : evidence,
-      reportData,
-    };
+    const { evidence, reportData } = this.#own;
+    return { evidence: await this.complete(evidence), reportData };
   }
 
   workloadVerifier(): ChannelVerifier<PeerClaims> {
@@ -366,7 +356,7 @@ export class Rules implements PeerAppraisal {
     judge: (evidence: Evidence, request: VerificationRequest) => Verification<PeerClaims>,
   ): ChannelVerifier<PeerClaims> {
     return {
-      evidenceTypes: EVIDENCE_KINDS,
+      evidenceTypes: VERIFIABLE_TYPES,
       verify: (request) => this.#appraiseSafely(role, judge, request),
     };
   }

@@ -7,7 +7,6 @@ import {
   configDigestFor,
   describeRefusal,
   establishEvidence,
-  isAzureKind,
   mainMeasurement,
   measuredConfigDigest,
   readConfigDigestUnverified,
@@ -16,6 +15,7 @@ import {
   type AppraisalResult,
   type Claims,
   type Evidence,
+  type PresentedEvidence,
   type ReferenceValues,
 } from '@witan/attestation';
 import { developmentRootsOf, requireLocalConfigId, type EvidenceProvider } from '@witan/evidence';
@@ -31,7 +31,7 @@ const REPORT_DATA = standaloneReportData('witan/v1/coordinator-self', new Uint8A
 /** Kinds of evidence that a Coordinator may run on. */
 export type CoordinatorTee = Evidence['kind'];
 
-/** This replica's evidence as verified at startup, and a function that collects fresh evidence. */
+/** This replica's evidence as verified at startup. */
 export interface SelfEvidence {
   readonly claims: Claims;
   /** Reference values that match this replica and its twins. */
@@ -41,8 +41,7 @@ export interface SelfEvidence {
    * then a host could have handed out the quote of another guest.
    */
   readonly configurationConfirmed: boolean;
-  /** Fresh evidence about this replica; its endorsements may have been renewed since the start. */
-  readonly collect: () => Promise<{ readonly evidence: Evidence; readonly reportData: Uint8Array }>;
+  readonly presented: PresentedEvidence;
 }
 
 export interface SelfEvidenceOptions {
@@ -66,28 +65,11 @@ export interface SelfEvidenceOptions {
  *   COORDINATOR_INITDATA_NOT_MEASURED
  */
 export async function collectSelfEvidence(options: SelfEvidenceOptions): Promise<SelfEvidence> {
-  const { provider, initdata } = options;
-  const { evidence, isConfirmed } = await checkMeasured(initdata.bytes, options);
-  const fresh = (): Promise<Evidence> => provider.collect(REPORT_DATA);
-  const collect = isAzureKind(evidence.kind) ? withoutWaiting(evidence, fresh) : fresh;
+  const { evidence, isConfirmed } = await checkMeasured(options.initdata.bytes, options);
   return {
     ...verifySelf(options, evidence, REPORT_DATA),
     configurationConfirmed: isConfirmed,
-    collect: async () => ({ evidence: await collect(), reportData: REPORT_DATA }),
-  };
-}
-
-/** A vTPM takes longer than a write may, so this returns the last evidence and then renews it. */
-function withoutWaiting(first: Evidence, fresh: () => Promise<Evidence>): () => Promise<Evidence> {
-  let last = first;
-  let renewal: Promise<void> | undefined;
-  const renew = async (): Promise<void> => {
-    last = await fresh().catch(() => last);
-    renewal = undefined;
-  };
-  return () => {
-    renewal ??= renew();
-    return Promise.resolve(last);
+    presented: { evidence, reportData: REPORT_DATA },
   };
 }
 

@@ -10,8 +10,8 @@ import {
 import type { PeerClaims } from '../evidence/rules.ts';
 
 const CONNECT_MS = 3_000;
-/** From HELLO on, if a vTPM takes part: each end in turn waits for up to two calls. */
-const VTPM_TURN_MS = 20_000;
+/** From HELLO on. Each end in turn waits for several reports, which can take seconds each. */
+const TURN_MS = 20_000;
 /** TCP connect timeout in milliseconds. It is short, so that a moved pod is redialled soon. */
 const REACH_MS = 1_000;
 
@@ -26,8 +26,6 @@ export interface AttestedPeers {
   readonly identity: ChannelIdentity;
   readonly prover: ChannelProver;
   readonly verifier: () => ChannelVerifier<PeerClaims>;
-  /** Whether this replica or any acceptable peer runs on Azure. */
-  readonly hasVtpm?: () => boolean;
 }
 
 /** Opens mutually attested channels (I1), the only kind that a Coordinator opens to peers. */
@@ -44,7 +42,7 @@ export function attestedPeers(
       verifier: verifier(),
       clock: systemClock,
       timeoutMs: CONNECT_MS,
-      ...(peers.hasVtpm?.() === true && { turnTimeoutMs: VTPM_TURN_MS }),
+      turnTimeoutMs: TURN_MS,
       reachTimeoutMs: REACH_MS,
       signal,
     });

@@ -9,17 +9,12 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  encodeEvidence,
-  EVIDENCE_KINDS,
-  isAzureKind,
-  parseReferenceValues,
-} from '@witan/attestation';
+import { EVIDENCE_KINDS, isAzureKind, parseReferenceValues } from '@witan/attestation';
 import { ApprovedBuilds, createClient, type Client } from '@witan/client';
 import { describeError, JsonField } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { readClusterBinding, type FirstOwnersJson } from '@witan/manifest';
-import { simulatedProgramProvider } from '@witan/tee-sim';
+import { hasSlowReports, proveWith, simulatedProgramProvider } from '@witan/tee-sim';
 
 /** Settings of the load generator. */
 export interface LoadSettings {
@@ -92,10 +87,9 @@ function connectTo(offset: number): Client {
     ...(builds && { approvedBuilds: builds }),
     prover: {
       evidenceTypes: EVIDENCE_KINDS,
-      prove: async (reportData, signal) =>
-        encodeEvidence(await provider.collect(reportData, { signal })),
+      prove: proveWith(provider),
     },
-    ...(coordinators.some(({ tee }) => isAzureKind(tee))
+    ...(hasSlowReports() || coordinators.some(({ tee }) => isAzureKind(tee))
       ? { timeoutMs: 60_000 }
       : { timeoutMs: 20_000, connectTimeoutMs: 3_000 }),
   });

@@ -20,8 +20,12 @@ type EvidenceByKind = {
 
 /** Options of one collection. */
 export interface CollectOptions {
-  /** Cancels between steps; a step running in the kernel cannot be interrupted. */
+  /** Ends the wait. A step that is running in the kernel still completes. */
   readonly signal?: AbortSignal;
+  /** Whether the verifier accepts a report that also covers other callers. Default false. */
+  readonly mayShare?: boolean;
+  /** Groups take turns for unshared reports, so that none can keep the others waiting. */
+  readonly group?: string;
 }
 
 /**

@@ -12,8 +12,9 @@ import { errnoOf } from '@witan/downloads';
 import { AttesterError } from './errors.ts';
 import type { TsmFileSystem } from './file-system.ts';
 import { KnownKind } from './known-kind.ts';
-import type { AnyEvidence, CollectOptions, EvidenceOf, EvidenceProvider } from './provider.ts';
-import { requireReportDataSize, snpReportOver, tdxQuoteOver } from './report-data.ts';
+import type { AnyEvidence, EvidenceOf, EvidenceProvider } from './provider.ts';
+import { snpReportOver, tdxQuoteOver } from './report-data.ts';
+import { queued } from './report-queue.ts';
 import {
   retrying,
   retryPolicy,
@@ -85,11 +86,9 @@ export function createTsmProvider<Kind extends TsmKind = 'snp'>(
     get kind(): Kind {
       return kind.get();
     },
-    collect: async (reportData, { signal }: CollectOptions = {}) => {
-      requireReportDataSize(reportData);
-      const request = { fs, basePath, setupOf, reportData: reportData.slice(), signal };
-      return await retrying(policy, signal, () => attemptOnce(request));
-    },
+    collect: queued((reportData, signal) =>
+      retrying(policy, signal, () => attemptOnce({ fs, basePath, setupOf, reportData, signal })),
+    ),
     ...(accept.some((accepted) => accepted === 'tdx')
       ? { localConfigId: async () => await readLocalConfigId(fs) }
       : {}),

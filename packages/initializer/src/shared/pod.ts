@@ -1,5 +1,5 @@
 /** The pod that a program runs in, and its clients of the Coordinators. */
-import { encodeEvidence, isAzureKind, type EvidenceKind } from '@witan/attestation';
+import type { EvidenceKind } from '@witan/attestation';
 import {
   createPodClient,
   type PodClient,
@@ -12,7 +12,7 @@ import { explainError } from '@witan/core';
 import {
   AttesterError,
   createGpuProvider,
-  isOnAzure,
+  proveWith,
   type EvidenceProvider,
   type ProgramEndorsements,
 } from '@witan/evidence';
@@ -26,10 +26,11 @@ import { holderProof } from './volumes/gate.ts';
 
 /** Timeout of one operation. It is long because a restarting node pool queues up requests. */
 export const ATTEMPT_MS = 120_000;
-/** Timeout for fetching the CRLs after a refusal. */
-const ANONYMOUS_MS = 10_000;
-/** A handshake waits for up to four vTPM calls, and gets half of an operation's time. */
-const VTPM_MS = 30_000;
+/**
+ * Timeout of an operation that should fail sooner. Its handshake gets half of the time, and can
+ * wait for four reports of over 3 s each.
+ */
+export const SHORT_ATTEMPT_MS = 40_000;
 
 /** Collects GPU evidence. Only simulated hardware needs `count`. @throws AttesterError */
 export type PodGpus = (
@@ -80,8 +81,7 @@ export async function clientFor(pod: Pod, timeoutMs: number): Promise<PodClient>
     shared: pod.connection,
     prover: {
       evidenceTypes: [evidenceProvider.kind],
-      prove: async (reportData, proveSignal) =>
-        encodeEvidence(await evidenceProvider.collect(reportData, { signal: proveSignal })),
+      prove: proveWith(evidenceProvider),
     },
     gpuEvidence: gpuEvidenceOf(pod),
     ...(await pod.cluster.clientOptions()),
@@ -108,18 +108,10 @@ function gpuEvidenceOf(pod: Pod): ClientOptions['gpuEvidence'] {
 export async function anonymousClientFor(pod: Pod): Promise<PodClient> {
   const { expected, approvedBuilds } = await pod.cluster.clientOptions();
   return createPodClient({
-    ...connectionOptions(pod, await allowingForVtpm(pod, ANONYMOUS_MS)),
+    ...connectionOptions(pod, SHORT_ATTEMPT_MS),
     ...(approvedBuilds && { coordinators: approvedBuilds.known.coordinators }),
     ...(expected && { expected }),
   });
-}
-
-/** Extends a short timeout if this pod or a Coordinator runs on Azure. */
-export async function allowingForVtpm(pod: Pod, timeoutMs: number): Promise<number> {
-  const { approvedBuilds } = await pod.cluster.clientOptions();
-  const { coordinators } = approvedBuilds?.known ?? pod.initdata;
-  const hasVtpm = isOnAzure(pod.env) || coordinators.some(({ tee }) => isAzureKind(tee));
-  return timeoutMs + (hasVtpm ? VTPM_MS : 0);
 }
 
 function connectionOptions(pod: Pod, timeoutMs: number): ClientOptions {

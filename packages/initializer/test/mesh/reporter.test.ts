@@ -53,3 +53,16 @@ it('fits any number of calls into one batch, which it sends when the pod ends (I
   expect(cluster.batches[0]?.length).toBeLessThanOrEqual(CALLS_PER_MESSAGE_MAX);
   expect(cluster.batches[0]).toContainEqual({ kind: 'overflow', name: '', port: 0 });
 });
+
+it('gives up its last report within the grace period of a pod', async () => {
+  const reporter = new CallReporter({
+    epoch: () => 1,
+    send: (_calls, closed) =>
+      new Promise((_, reject) => closed.addEventListener('abort', () => reject(new Error('down')))),
+  });
+  reporter.record(CALL);
+  const onClosed = vi.fn<() => void>();
+  void reporter.close().then(onClosed);
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(onClosed).toHaveBeenCalled();
+});

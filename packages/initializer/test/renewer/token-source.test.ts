@@ -5,7 +5,7 @@ import { clientFor, type Pod } from '../../src/shared/pod.ts';
 import { TokenSource } from '../../src/shared/tokens/source.ts';
 
 vi.mock('../../src/shared/pod.ts', () => ({
-  allowingForVtpm: (_pod: Pod, timeoutMs: number) => Promise.resolve(timeoutMs),
+  SHORT_ATTEMPT_MS: 40_000,
   clientFor: vi.fn<typeof clientFor>(),
   podInstance: () => Promise.resolve({}),
 }));

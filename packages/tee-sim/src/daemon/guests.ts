@@ -14,6 +14,7 @@ import { cachedEntry } from '../bundle-cache.ts';
 import { TeeSimError } from '../errors.ts';
 import { guestHardware, type GuestHardware } from '../hardware/guest-hardware.ts';
 import type { SimulatedHost } from '../hardware/host.ts';
+import { TIMING_VARIABLE } from '../hardware/timing.ts';
 import {
   CONTROL_LIMITS,
   type GuestExit,
@@ -249,9 +250,10 @@ function spawnGuest(
     ];
     return spawn(command, args, {
       cwd: request.cwd ?? program.rootPath,
-      // The guest inherits only PATH from the daemon's environment.
+      // The guest inherits only these two from the daemon's environment.
       env: {
         PATH: process.env['PATH'],
+        [TIMING_VARIABLE]: process.env[TIMING_VARIABLE],
         ...request.env,
         NODE_COMPILE_CACHE: COMPILE_CACHE,
         [TSM_FD_VARIABLE]: String(LINK_FD),

@@ -6,6 +6,7 @@ import type { EvidenceKind } from '@witan/attestation';
 import { createTsmProvider, createVtpmProvider, isOnAzure } from '@witan/evidence';
 import type { EvidenceProvider, TsmFileSystem, TsmKind, TsmProviderOptions } from '@witan/evidence';
 import { TeeSimError } from '../errors.ts';
+import { timingOf, withTiming } from '../hardware/timing.ts';
 import { limitedVtpm } from '../hardware/vtpm.ts';
 import { KEYS_VARIABLE, podHardware } from '../pod/pod-hardware.ts';
 import { errnoError, withinLimit } from '../wire/errno.ts';
@@ -49,7 +50,7 @@ export function simulatedEvidenceProvider(
   options: Omit<TsmProviderOptions<TsmKind>, 'fs' | 'accept'> = {},
 ): EvidenceProvider<TsmKind> {
   const link = hardwareLink(env);
-  const fs = simulatedTsmFileSystem(env);
+  const fs = withTiming(simulatedTsmFileSystem(env), timingOf(env));
   const provider = createTsmProvider({ ...options, fs, accept: ['snp', 'tdx'] });
   return withEndorsements(provider, async () => await fetchEndorsements(link));
 }
@@ -72,7 +73,9 @@ export function simulatedProgramProvider(
   return {
     kind: isOnAzure(env) ? 'az-snp' : 'snp',
     collect: async (reportData, collectOptions) => {
-      launched ??= podHardware(program, env).then(providerOf);
+      launched ??= podHardware(program, env).then((hardware) =>
+        providerOf({ ...hardware, timing: timingOf(env) }),
+      );
       return await (await launched).collect(reportData, collectOptions);
     },
   };

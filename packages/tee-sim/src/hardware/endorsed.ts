@@ -7,6 +7,7 @@ import {
   type AnyEvidenceKind,
   type EvidenceProvider,
 } from '@witan/evidence';
+import { withTiming, type Timing } from './timing.ts';
 import { treeFileSystem } from './tree-file-system.ts';
 import type { TsmTree } from './tsm-tree.ts';
 import { limitedVtpm, type Vtpm } from './vtpm.ts';
@@ -34,14 +35,15 @@ export function withEndorsements<Kind extends AnyEvidenceKind>(
 export function providerOf(
   hardware: {
     readonly tree: TsmTree;
+    readonly timing?: Timing;
     readonly vtpm?: Vtpm;
     readonly endorsements: () => NamedEndorsements;
   },
   wait?: (ms: number) => Promise<void>,
 ): EvidenceProvider<AnyEvidenceKind> {
-  const { tree, vtpm, endorsements } = hardware;
+  const { tree, timing, vtpm, endorsements } = hardware;
   const provider: EvidenceProvider<AnyEvidenceKind> = vtpm
     ? createVtpmProvider(limitedVtpm(vtpm, wait))
-    : createTsmProvider<'snp'>({ fs: treeFileSystem(tree) });
+    : createTsmProvider<'snp'>({ fs: withTiming(treeFileSystem(tree), timing) });
   return withEndorsements(provider, () => Promise.resolve(endorsements()));
 }

@@ -218,7 +218,7 @@ async function prove<Claims>(
   });
   let evidence: Uint8Array;
   try {
-    evidence = await frames.guard(prover.prove(reportData, frames.signal));
+    evidence = await frames.guard(prover.prove(reportData, frames.signal, session.peer));
   } catch (cause) {
     throwIfBroken(cause);
     if (cause instanceof TransportError) throw cause;

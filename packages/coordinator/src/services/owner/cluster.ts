@@ -1,5 +1,5 @@
 /** The cluster service: membership, stop checks, leadership transfer and slot changes. */
-import { encodeEvidence } from '@witan/attestation';
+import { encodeEvidence, withoutBatch } from '@witan/attestation';
 import { fromHex } from '@witan/core';
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { ClusterService, GetMembersResponse_Role, type SlotChangeSchema } from '@witan/protocol';
@@ -93,14 +93,14 @@ export function clusterService(context: ServiceContext): ServiceRegistration<Pee
 
 /** Lets a client appraise a member that it cannot reach, against any manifest. */
 async function evidenceOf(
-  { rules, replica }: ServiceContext,
+  { rules, replica, crypto }: ServiceContext,
   { incarnation }: MemberReport,
 ): Promise<{ readonly evidence?: Uint8Array; readonly reportData?: Uint8Array }> {
   const isSelf = incarnation === replica.peerStatus().self.incarnation;
   const presented = isSelf ? await rules.ownEvidence() : rules.evidenceOf(incarnation);
-  return presented === undefined
-    ? {}
-    : { ...presented, evidence: encodeEvidence(presented.evidence) };
+  if (presented === undefined) return {};
+  const { evidence, reportData } = withoutBatch(presented, crypto);
+  return { evidence: encodeEvidence(evidence), reportData };
 }
 
 function changeToWire(change: SlotChange): MessageInitShape<typeof SlotChangeSchema> {

@@ -12,7 +12,8 @@ import { ask, createHttp, errnoOf, type BoundedAnswer } from '@witan/downloads';
 import { AttesterError, type AttesterErrorCode } from '../errors.ts';
 import { KnownKind } from '../known-kind.ts';
 import type { EvidenceOf, EvidenceProvider } from '../provider.ts';
-import { requireReportDataSize, snpReportOver, tdxQuoteOver } from '../report-data.ts';
+import { snpReportOver, tdxQuoteOver } from '../report-data.ts';
+import { queued } from '../report-queue.ts';
 import { retrying, retryPolicy, throwIfAborted } from '../retry.ts';
 import type { Outcome, RetryOptions, Transient } from '../retry.ts';
 import type { TsmKind } from '../tsm-provider.ts';
@@ -88,16 +89,14 @@ export function createGuestComponentsProvider<Kind extends TsmKind>(
     get kind(): Kind {
       return kind.get();
     },
-    collect: async (wanted, { signal } = {}) => {
-      requireReportDataSize(wanted);
-      const reportData = wanted.slice();
-      return await retrying(policy, signal, async () => {
+    collect: queued((reportData, signal) =>
+      retrying(policy, signal, async () => {
         const answer = await service.call(reportData, signal);
         if (answer.kind === 'transient') return answer;
         const evidence = read(source, answer.result, kind);
         return { kind: 'done', result: bound(source, evidence, reportData) as EvidenceOf<Kind> };
-      });
-    },
+      }),
+    ),
   };
 }
 

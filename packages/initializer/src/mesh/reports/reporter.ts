@@ -12,12 +12,14 @@ const REPEAT_AFTER_MS = 10_000;
 /** After this time, a denial counts as new, so that owners see which ones continue. */
 const DENIAL_LIFETIME_MS = 600_000;
 const BACKOFF = { minMs: 2 * TICK_MS, maxMs: 300_000 };
+/** Half of a pod's default grace period, and enough for a handshake on any platform. */
+const CLOSE_MS = 15_000;
 const LIMITS = { carried: CARRIED_CALLS_MAX, denied: DENIED_CALLS_MAX, status: Infinity };
 
 /** The reporter's access to the Coordinators. */
 export interface ReporterOptions {
-  /** Rejects unless a replica has the calls. */
-  readonly send: (calls: readonly ReportedCall[]) => Promise<void>;
+  /** Rejects unless a replica has the calls. The signal aborts when `close` gives up. */
+  readonly send: (calls: readonly ReportedCall[], closed: AbortSignal) => Promise<void>;
   /** Changes after all replicas have restarted, and so have lost their calls. */
   readonly epoch: () => number | undefined;
 }
@@ -34,6 +36,7 @@ export class CallReporter {
   /** The entries that share a limit, by `callKey`. */
   readonly #groups = new Map<string, Map<string, Entry>>();
   readonly #timer = setInterval(() => this.#tick(), TICK_MS).unref();
+  readonly #closed = new AbortController();
   #epoch: number | undefined;
   #sending: Promise<void> | undefined;
   #failures = 0;
@@ -58,9 +61,10 @@ export class CallReporter {
   /** Sends what no replica has yet, as at the end of a Job. Never rejects. */
   async close(): Promise<void> {
     clearInterval(this.#timer);
+    const deadline = setTimeout(() => this.#closed.abort(), CLOSE_MS);
     await this.#sending;
-
     await this.#send(this.#entries().filter(({ sends }) => sends === 0));
+    clearTimeout(deadline);
   }
 
   #tick(): void {
@@ -81,7 +85,10 @@ export class CallReporter {
   async #send(entries: readonly Entry[]): Promise<void> {
     if (entries.length === 0) return;
     try {
-      await this.#options.send(entries.map(({ call }) => call));
+      await this.#options.send(
+        entries.map(({ call }) => call),
+        this.#closed.signal,
+      );
     } catch {
       // The renewer logs why the Coordinators cannot be reached.
       this.#failures += 1;

@@ -1,8 +1,6 @@
 /** Requests JWT-SVIDs, with a short timeout because an application is waiting. */
 import { ClientError, type PodClient } from '@witan/client';
-import { allowingForVtpm, clientFor, podInstance, type Pod } from '../pod.ts';
-
-const TIMEOUT_MS = 10_000;
+import { clientFor, podInstance, SHORT_ATTEMPT_MS, type Pod } from '../pod.ts';
 
 type PodRequest = Omit<Parameters<PodClient['issueToken']>[0], 'audiences'>;
 type Send<Value> = (client: PodClient, pod: PodRequest) => Promise<Value>;
@@ -40,7 +38,7 @@ export class TokenSource {
   async #ask<Value>(send: Send<Value>): Promise<Value> {
     // The renewer may have seen a newer state since this client was created (I6).
     const pod = { ...(await podInstance(this.#pod)), floor: this.#pod.cluster.floor };
-    this.#client ??= await clientFor(this.#pod, await allowingForVtpm(this.#pod, TIMEOUT_MS));
+    this.#client ??= await clientFor(this.#pod, SHORT_ATTEMPT_MS);
     try {
       return await send(this.#client, pod);
     } catch (error) {
