@@ -146,6 +146,28 @@ spec:
             description: >-
               {{ $labels.pod }} asks every hour. While that fails, a cluster that loses every
               process needs its owners. `witan status` and the log say why.
+        - alert: WitanEndorsementsStale
+          expr: >-
+            time() - witan_endorsements_fetch_timestamp_seconds > 14 * 86400
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            summary: Vendor endorsements have not been refreshed for two weeks.
+            description: >-
+              {{ $labels.pod }} does not know of newer revocations. Restore its access to AMD or
+              Intel, or run `witan endorsements push` with a new bundle.
+        - alert: WitanEndorsementsExpire
+          expr: >-
+            witan_endorsements_expiry_timestamp_seconds - time() < 2 * 86400
+          for: 1h
+          labels:
+            severity: critical
+          annotations:
+            summary: Vendor endorsements expire within two days.
+            description: >-
+              {{ $labels.pod }} will then attest no pod or replica. Restore its access to AMD or
+              Intel, or run `witan endorsements push` with a new bundle.
         - alert: WitanSealingTokenEnds
           expr: >-
             witan_sealing_token_expiry_timestamp_seconds - time() < 7 * 86400

@@ -68,6 +68,7 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
   [/^secret set --config/, `--file ${EXAMPLE}`],
   [/^secret set --(from-file|salt-file)/, '--owner-key alice.pem'],
   [/^backup /, '<file> backup'],
+  [/^endorsements push /, '<file> bundle.json'],
   [/^calls /, '--owner-key alice.pem'],
   [/^backup save /, '<file> another-backup'],
   [/^backup restore --(key|share|owner-key)/, '--accept-loss true'],
@@ -177,6 +178,7 @@ beforeAll(async () => {
     'approve --manifest next.json --owner alice --prepare prepared',
     'secret set key --from-file values.json --owner-key alice.pem',
     'backup save backup',
+    'endorsements export --out bundle.json --offline',
   ]) {
     await succeed(line);
   }

@@ -7,6 +7,8 @@ const FAILED_ERRORS = {
     'the rules were not confirmed, or differ from those of the dry run, and nothing was sent; review them with --dry-run, and leave out a call with --except',
   CLI_DEPLOYMENT_REJECTED:
     'Kubernetes would reject the deployment, so the manifest was not changed; fix the errors above and rerun the command',
+  CLI_ENDORSEMENTS_NOT_PUSHED:
+    'some replicas did not take the bundle, or still lack endorsements; export a current bundle with the missing items, and push it with --owner-key to Coordinators of version 0.4.0 or later',
   CLI_ENDORSEMENTS_INCOMPLETE:
     'the bundle is incomplete, because some endorsements could not be fetched',
   CLI_FILE_NOT_WRITTEN:

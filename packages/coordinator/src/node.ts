@@ -4,7 +4,6 @@
 import { parseReferenceValues } from '@witan/attestation';
 import { proveWith, type EvidenceProvider } from '@witan/evidence';
 import { fromHex, type ClusterId } from '@witan/core';
-import type { ProgramEndorsements } from '@witan/evidence';
 import {
   createIncarnationIdentity,
   nodeCrypto,
@@ -37,7 +36,9 @@ import { VERSION } from './version.ts';
 import { LeaderCommands } from './commands/leader-commands.ts';
 import { parseInTurns } from './commands/parse-in-turns.ts';
 import { historyPublicKey } from './commands/seed-parts.ts';
-import { endorsementsOf } from './evidence/endorsements.ts';
+import { awaitEndorsements } from './services/await-endorsements.ts';
+import { endorsementService } from './services/endorsements.ts';
+import { endorsementsOf, withKept, type ReplicaEndorsements } from './evidence/endorsements.ts';
 import { ActiveManifest } from './evidence/active-manifest.ts';
 import { Reverification } from './evidence/reverification.ts';
 import { Rules, type PeerClaims } from './evidence/rules.ts';
@@ -111,32 +112,38 @@ export async function startNode(given: NodeOptions): Promise<CoordinatorNode> {
   const { evidenceProvider, profile } = given;
   const { initdataFile, allowOldTdxKernel } = given.config;
   const bytes = await readUnmeasured(initdataFile);
-  await checkMeasured(bytes, { provider: evidenceProvider, crypto: nodeCrypto, allowOldTdxKernel });
+  const hardware = { provider: evidenceProvider, crypto: nodeCrypto, allowOldTdxKernel };
+  const { evidence } = await checkMeasured(bytes, hardware);
   const initdata = parseInitdata(bytes);
   const config = withAddresses(given.config, initdata.slots);
   const options = { ...given, config };
   checkSlots(config, initdata);
-  const endorsements = endorsementsOf({
+  const opened = endorsementsOf({
     settings: config.endorsements,
     profile,
     developmentRoots: initdata.developmentRoots,
     log: options.log,
   });
-  const self = await collectSelfEvidence({
-    provider: endorsements.startProvider(evidenceProvider),
-    initdata,
-    profile,
-    crypto: nodeCrypto,
-    clock: systemClock,
-    allowOldTdxKernel,
-  });
-  logSelf(options.log, self);
+  const endorsements = withKept(opened, evidence, config.dataDirectory, options.log);
   const identity = createIncarnationIdentity();
   const directory = await openDataDirectory(config.dataDirectory, identity.id);
   try {
+    const { kept } = endorsements;
+    await kept?.start();
+    if (kept !== undefined) await awaitEndorsements(kept, evidenceProvider, options);
+    const provider = endorsements.provider(evidenceProvider);
+    const self = await collectSelfEvidence({
+      ...hardware,
+      provider,
+      initdata,
+      profile,
+      clock: systemClock,
+    });
+    logSelf(options.log, self);
     return await new Wiring(options, endorsements, initdata, self, identity, directory).start();
   } catch (error) {
     endorsements.close();
+    await endorsements.kept?.stop();
     await directory.release();
     throw error;
   }
@@ -149,7 +156,7 @@ export async function startNode(given: NodeOptions): Promise<CoordinatorNode> {
 class Wiring {
   readonly #options: NodeOptions;
   readonly #event: ReturnType<typeof eventLog>;
-  readonly #endorsements: ProgramEndorsements;
+  readonly #endorsements: ReplicaEndorsements;
   readonly #peer: PeerIdentity;
   readonly #active = new ActiveManifest();
   readonly #volume: VolumeWatch;
@@ -180,7 +187,7 @@ class Wiring {
 
   constructor(
     options: NodeOptions,
-    endorsements: ProgramEndorsements,
+    endorsements: ReplicaEndorsements,
     initdata: CoordinatorInitdata,
     self: SelfEvidence,
     identity: IncarnationIdentity,
@@ -265,6 +272,7 @@ class Wiring {
     counters.observe(() => replicaGauges(this.#services, this.#volume.isWaiting));
     observeLimits(this.#services);
     counters.observe(() => sealingGauges(this.#sealing?.state()));
+    counters.observe(() => this.#endorsements.kept?.gauges() ?? {});
     counters.observe(() => floorGauges(this.#floor?.state()));
   }
 
@@ -286,6 +294,10 @@ class Wiring {
     });
     this.#replica.start();
     this.#reverification.start();
+    this.#endorsements.kept?.shareWith({
+      list: () => this.#otherMembers(),
+      send: (member, items) => this.#network.sendEndorsements(member, items),
+    });
     return {
       port,
       identity: this.#peer,
@@ -293,6 +305,10 @@ class Wiring {
       waitUntilSafe: (timeoutMs) => waitUntilSafe(this.#services, timeoutMs, this.#event),
       stop: () => this.#stop(),
     };
+  }
+
+  #otherMembers(): readonly PeerIdentity[] {
+    return this.#replica.cluster?.members().filter(({ slot }) => slot !== this.#peer.slot) ?? [];
   }
 
   #createFloor({ floorKeeper: settings }: CoordinatorInitdata): CheckpointWriter | undefined {
@@ -408,8 +424,7 @@ class Wiring {
       oldPods: new OldPods(),
       calls: new CallStore({
         mesh: () => this.#active.manifest?.mesh,
-        peers: () =>
-          this.#replica.cluster?.members().filter(({ slot }) => slot !== this.#peer.slot) ?? [],
+        peers: () => this.#otherMembers(),
         copy: (peer, after) => this.#network.copyCalls(peer, after),
         clock: systemClock,
       }),
@@ -428,10 +443,11 @@ class Wiring {
   #createServer(channel: ChannelParts): AttestedServer<PeerClaims> {
     const { replica, initializer, client } = servicesByRole(this.#services);
     const { counters } = this.#options;
+    const shared = endorsementService(this.#endorsements.kept, this.#active);
     const services = {
-      replica,
+      replica: [...replica, shared],
       initializer: initializer.map((service) => measured(service, counters)),
-      client: client.map((service) => measured(service, counters)),
+      client: [...client, shared].map((service) => measured(service, counters)),
     };
     return createAttestedServer<PeerClaims>({
       ...channel,
@@ -490,6 +506,7 @@ class Wiring {
     this.#sealing?.stop();
     this.#floor?.stop();
     this.#endorsements.close();
+    await this.#endorsements.kept?.stop();
     await this.#storage.close();
   }
 }

@@ -38,7 +38,7 @@ export {
   type HttpRequest,
 } from './endorsements/net/http.ts';
 export type { RateLimiterOptions } from './endorsements/net/rate-limiter.ts';
-export { parseKey } from './endorsements/offline/keys.ts';
+export { parseKey } from './endorsements/keys.ts';
 export * from './endorsements/request.ts';
 export { VENDOR_URLS, type BaseUrls } from './endorsements/sources.ts';
 export {
@@ -54,6 +54,7 @@ export type {
 } from './endorsements/offline/transfer.ts';
 export {
   isBundle,
+  readBundleItems,
   readBundleUnverified,
   type ManifestEntry,
 } from './endorsements/offline/bundle.ts';
@@ -69,3 +70,7 @@ export {
 export type { Timer } from './endorsements/net/timer.ts';
 export type { VerifiedItem } from './endorsements/verify/trust.ts';
 export * from './endorsements/program.ts';
+export * from './endorsements/inventory.ts';
+export * from './endorsements/list.ts';
+export type { CachedItem } from './endorsements/cache/disk.ts';
+export { readBundle } from './endorsements/offline/transfer.ts';

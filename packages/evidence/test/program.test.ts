@@ -25,7 +25,7 @@ async function completed(env: Readonly<Record<string, string>>, change: Change):
   });
   try {
     const bare = bench.amd.evidence();
-    const provider = program.startProvider({
+    const provider = program.provider({
       kind: 'snp',
       collect: async () => await Promise.resolve(bare),
     });
@@ -55,3 +55,20 @@ it('a root that is listed counts in development, from mirror and cache', async (
   // What a development program kept is nothing in production.
   expect(await completed(offline, listed)).not.toBe('genuine');
 }, 60_000);
+
+it.each([
+  [{}, false],
+  [{ WITAN_ENDORSEMENTS_MIRROR: 'kds=http://127.0.0.1:1' }, true],
+  [{ WITAN_ENDORSEMENTS_PROXY: 'none' }, true],
+])('a pod with the settings %j has a source of its own: %s', async (env, hasSource) => {
+  bench = await createBench();
+  const { source } = openEndorsements({
+    settings: endorsementSettings({}, env),
+    profile: 'production',
+    onlyIfConfigured: true,
+    developmentRoots: [],
+    clock: { now: () => bench.nowMs as UnixMillis },
+    onEvent: () => undefined,
+  });
+  expect(source !== undefined).toBe(hasSource);
+});

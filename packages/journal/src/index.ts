@@ -4,6 +4,7 @@
 export { openDeviceVolume, type DeviceVolume } from './device/volume.ts';
 export { isDiskFull, JournalError, type JournalErrorCode } from './errors.ts';
 export type { JournalFile, JournalFs, JournalLock, Room } from './fs.ts';
+export { createDurably } from './files.ts';
 export { RECORD_BYTES_MAX } from './frames.ts';
 export { journalFsAt, mountJournalFs } from './mounts.ts';
 export { nodeJournalFs } from './node-fs.ts';

@@ -30,6 +30,8 @@ const WELL: Metrics = {
   witan_volume_bytes: `${2 ** 31}x180`,
   witan_volume_free_bytes: `${2 ** 30}x180`,
   witan_journal_waiting: '0x180',
+  witan_endorsements_fetch_timestamp_seconds: '0x180',
+  witan_endorsements_expiry_timestamp_seconds: `${YEAR}x180`,
 };
 
 const FAULTS: readonly (readonly [string, Metrics, string, readonly string[]])[] = [
@@ -121,6 +123,18 @@ const FAULTS: readonly (readonly [string, Metrics, string, readonly string[]])[]
     { witan_sealing_token_expiry_timestamp_seconds: ['86400x180', '_x180', '_x180'] },
     '61m',
     ['WitanSealingTokenEnds'],
+  ],
+  [
+    'a vendor that has been away for 15 days',
+    { witan_endorsements_fetch_timestamp_seconds: ['-1296000x180', '0x180', '0x180'] },
+    '61m',
+    ['WitanEndorsementsStale'],
+  ],
+  [
+    'collateral with a day left',
+    { witan_endorsements_expiry_timestamp_seconds: ['86400x180', '_x180', '_x180'] },
+    '61m',
+    ['WitanEndorsementsExpire'],
   ],
   ['a journal that waited for a moment', { witan_journal_waiting: '0x60 1x0 0x100' }, '61m', []],
 ];

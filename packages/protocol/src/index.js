@@ -12,6 +12,7 @@ export * from './gen/witan/user/v1/approvals_pb.js';
 export * from './gen/witan/user/v1/backup_pb.js';
 export * from './gen/witan/user/v1/calls_pb.js';
 export * from './gen/witan/user/v1/cluster_pb.js';
+export * from './gen/witan/user/v1/endorsements_pb.js';
 export * from './gen/witan/user/v1/revisions_pb.js';
 export * from './gen/witan/user/v1/rotation_pb.js';
 export * from './gen/witan/user/v1/secrets_pb.js';

@@ -132,6 +132,14 @@ export const METRICS = {
     kind: 'gauge',
     help: 'Expiry of a non-renewable sealing provider token, as a Unix timestamp.',
   },
+  endorsements_fetch_timestamp_seconds: {
+    kind: 'gauge',
+    help: 'Oldest download among the vendor CRLs and collateral in use, as a Unix timestamp.',
+  },
+  endorsements_expiry_timestamp_seconds: {
+    kind: 'gauge',
+    help: 'First expiry among the vendor CRLs and collateral in use, as a Unix timestamp.',
+  },
   simulated: {
     kind: 'gauge',
     help: '1 if the TEE is simulated and provides no protection, otherwise 0.',

@@ -125,6 +125,8 @@ export interface Output {
 
   readonly EndorsementsList: { readonly "ok": boolean; readonly "directory": string; readonly "items": readonly ({ readonly "key": string; readonly "kind": string; readonly "state": string; readonly "fetchedAt": string; readonly "validFrom": string; readonly "validUntil": string; readonly "bytes": number; readonly "rootFingerprint": string; readonly "tcbEvaluationDataNumber"?: number | undefined })[] };
 
+  readonly EndorsementsPush: { readonly "ok": boolean; readonly "replicas": readonly ({ readonly "endpoint": string; readonly "added": number; readonly "known": number; readonly "problems": readonly (string)[] })[] };
+
   readonly EvidenceCollect: { readonly "ok": boolean; readonly "tee": string; readonly "nonce": string | null; readonly "reportData": string; readonly "out"?: string | undefined; readonly "evidence"?: string | undefined };
 
   readonly EvidenceAzureValues: { readonly "ok": boolean; readonly "stubVersion"?: number | undefined; readonly "commandLine"?: string | undefined; readonly "pcrs": { readonly [name: string]: Json | undefined }; readonly "confirmed": boolean; readonly "referenceValues": readonly ({ readonly [name: string]: Json | undefined })[]; readonly "warnings"?: readonly (string)[] | undefined; readonly "out"?: string | undefined };

@@ -1,14 +1,20 @@
-/** Adds endorsements to this replica's evidence, and logs the events of the endorsement cache. */
+/** Opens this replica's sources of endorsements, and logs the events of their cache. */
+import { rememberingSignatures, type Evidence } from '@witan/attestation';
 import { describeError, type Sha256Hex } from '@witan/core';
 import {
+  EndorsementInventory,
   NVIDIA_OCSP,
   openEndorsements,
   type EndorsementEvent,
   type EndorsementSettings,
   type ProgramEndorsements,
 } from '@witan/evidence';
-import { systemClock } from '@witan/keys';
+import { nodeCrypto, systemClock } from '@witan/keys';
 import type { EventLog } from '@witan/telemetry';
+import { KeptEndorsements } from './kept-endorsements.ts';
+
+/** Each item comes with its issuers, which most items share. */
+const SIGNATURES_MAX = 1024;
 
 /** The sources of endorsements, and the roots that may sign them. */
 export interface EndorsementsOptions {
@@ -19,16 +25,34 @@ export interface EndorsementsOptions {
   readonly log: EventLog;
 }
 
+/** A replica's access to endorsements. */
+export interface ReplicaEndorsements extends ProgramEndorsements {
+  /** Undefined on simulated hardware, unless a source is configured. */
+  readonly kept: KeptEndorsements | undefined;
+}
+
 /** @throws EndorsementsError ENDORSEMENTS_OPTION_INVALID */
 export function endorsementsOf({ log, ...options }: EndorsementsOptions): ProgramEndorsements {
   return openEndorsements({
     ...options,
     clock: systemClock,
+    crypto: rememberingSignatures(nodeCrypto, SIGNATURES_MAX),
     ocsp: NVIDIA_OCSP,
     onEvent: (event) => {
       logEndorsement(event, log);
     },
   });
+}
+
+/** Adds storage and sharing. @param own this replica's evidence, as the hardware gave it */
+export function withKept(
+  opened: ProgramEndorsements,
+  own: Evidence,
+  dataDirectory: string,
+  log: EventLog,
+): ReplicaEndorsements {
+  const inventory = opened.store && new EndorsementInventory(opened.store);
+  return { ...opened, kept: inventory && new KeptEndorsements(inventory, own, dataDirectory, log) };
 }
 
 /** Constant messages, the endorsement's name as a field. */

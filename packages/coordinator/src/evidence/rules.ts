@@ -95,6 +95,11 @@ export interface RulesOptions {
 const WORKLOADS_TRIED = 4;
 const UNLISTED =
   'no workload has this initdata (see witan doctor); the expected values are of another workload: ';
+const UNENDORSED: ReadonlySet<string> = new Set([
+  'SNP_ENDORSEMENT_MISSING',
+  'SNP_CRL_MISSING',
+  'TDX_COLLATERAL_MISSING',
+]);
 /** Number of chips whose certificate chains are cached. Many workloads share a chip. */
 const SNP_CHAINS_MAX = 32;
 /** Evidence is appraised against each candidate entry, and again for each new manifest. */
@@ -334,7 +339,10 @@ export class Rules implements PeerAppraisal {
   ): Verification<PeerClaims> {
     this.#options.refused?.add({ ...peer, checks: failedCheckCodes(result) });
     const detail = preface + describeRefusal(result, this.#crypto);
-    return { ok: false, code: result.code, detail };
+    // Pods bring no endorsements. A download may be under way, or another replica may have them.
+    const canFetch = peer.role === 'workload' && this.#options.endorsements !== undefined;
+    const notYet = canFetch && failedCheckCodes(result).every((code) => UNENDORSED.has(code));
+    return { ok: false, code: result.code, detail, ...(notYet && { notYet }) };
   }
 
   /** Appraises a replica anew: the verdict on its connection may predate the manifest. */

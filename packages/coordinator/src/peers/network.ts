@@ -15,7 +15,7 @@ import {
   type SlotName,
 } from '@witan/core';
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { CallCopyService, OldPodService, PeerService } from '@witan/protocol';
+import { CallCopyService, EndorsementService, OldPodService, PeerService } from '@witan/protocol';
 import type { CallCursor, CallPage, LeadRequestSchema } from '@witan/protocol';
 import {
   isSameInstance,
@@ -181,6 +181,15 @@ export class PeerNetwork implements PeerCalls {
     const { connection } = await this.#line(slot);
     const method = OldPodService.method.listOldPods;
     return (await connection.unary(method, { stateVersion }, { timeoutMs: GREET_MS })).workloads;
+  }
+
+  /** Sends an endorsement list to a member. */
+  async sendEndorsements({ slot, incarnation }: PeerIdentity, items: Uint8Array): Promise<void> {
+    const line = await this.#line(slot);
+    if (line.incarnation !== incarnation)
+      throw unreachable(slot, 'replaced by another incarnation');
+    const method = EndorsementService.method.addEndorsements;
+    await line.connection.unary(method, { items }, { timeoutMs: CALL_MS });
   }
 
   async recover(

@@ -4,11 +4,12 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gpuOcspChains, parseGpuEvidence } from '@witan/attestation';
 import { GpuVendor } from '@witan/attestation/testing';
-import { sha256Hex } from '@witan/core';
+import { assert, sha256Hex, unixMillis } from '@witan/core';
+import { EndorsementInventory, NVIDIA_OCSP, openEndorsements } from '@witan/evidence';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { endorsementsOf } from '../../src/evidence/endorsements.ts';
 
-it('fetches OCSP responses, and keeps the one that verifies', async () => {
+it('fetches OCSP responses, keeps the one that verifies, and passes it on', async () => {
   const vendor = new GpuVendor();
   const body = vendor.ocsp(vendor.family, vendor.root, { thisUpdateMs: Date.now() });
   const mirror = createServer((_request, response) => response.end(body));
@@ -29,4 +30,18 @@ it('fetches OCSP responses, and keeps the one that verifies', async () => {
   await expect
     .poll(() => endorsements.source?.ocspResponses?.(chains), { timeout: 30_000 })
     .toHaveLength(1);
+
+  // The response has expired by then, but a manifest can still accept it.
+  const member = openEndorsements({
+    settings: { given: true, maximumAgeMs: 720 * 3_600_000, offline: true, baseUrls },
+    profile: 'development',
+    developmentRoots: [vendor.rootFingerprint],
+    clock: { now: () => unixMillis(Date.now() + 240 * 3_600_000) },
+    ocsp: NVIDIA_OCSP,
+    onEvent: () => undefined,
+  });
+  assert(endorsements.store !== undefined && member.store !== undefined, 'both have a store');
+  const items = new EndorsementInventory(endorsements.store).items();
+  await new EndorsementInventory(member.store).add(items, true);
+  expect(await member.source?.ocspResponses?.(chains)).toHaveLength(1);
 });

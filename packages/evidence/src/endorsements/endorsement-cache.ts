@@ -57,8 +57,8 @@ export class EndorsementCache {
   /** As `find`, but always reads the disk, in case another process has fetched a newer one. */
   async findNewest(request: EndorsementRequest): Promise<HeldItem | undefined> {
     const key = keyOf(request);
-    const remembered = this.#memory.get(key);
     const onDisk = await this.load(request);
+    const remembered = this.#memory.get(key);
     if (onDisk === undefined || isBehind(onDisk, remembered)) return remembered;
     if (wasLent(onDisk)) {
       this.lend(onDisk.item, onDisk.fetchedAt);
@@ -75,13 +75,15 @@ export class EndorsementCache {
    * @throws EndorsementsError ENDORSEMENTS_ROLLBACK; an unwritable disk does not throw
    */
   async keep(item: VerifiedItem, fetchedAt: UnixMillis): Promise<void> {
-    const kept = await this.findNewest(item.request);
+    await this.findNewest(item.request);
+    // Read after the wait, during which another caller may have stored a newer one.
+    const kept = this.#memory.peek(item.key);
     // Versions under different roots are not comparable.
     const comparable = kept?.item.rootFingerprint === item.rootFingerprint;
     refuseRollback(comparable ? kept.item.version : undefined, item.version);
     this.#memory.set(item.key, { item, fetchedAt });
     try {
-      await this.write({ item, fetchedAt });
+      await this.#disk?.write({ content: item, fetchedAt });
       await this.prune();
     } catch (error) {
       if (!(error instanceof EndorsementsError)) throw error;
@@ -137,6 +139,11 @@ export class EndorsementCache {
     if (keys.length > 0) this.#onEvent({ kind: 'evicted', keys });
   }
 
+  /** Everything in memory, the most recently used first, and lent documents last. */
+  inMemory(): readonly HeldItem[] {
+    return [...this.#lent.values(), ...this.#memory.values()].toReversed();
+  }
+
   /** The unverified index of the cache directory. */
   async diskEntries(): ReturnType<typeof entriesOf> {
     return this.#disk === undefined ? [] : await entriesOf(this.#disk);
@@ -166,10 +173,10 @@ function isBehind(held: HeldItem, other: HeldItem | undefined): boolean {
 }
 
 /**
- * Whether the first release cached this entry from a peer. It stored such documents with the
- * fetched ones, using the issue time as the fetch time.
+ * Whether a stored document came from a peer. Such an entry has its issue time as the fetch time,
+ * on a data volume and in the cache directories of the first release.
  */
-function wasLent({ item, fetchedAt }: HeldItem): boolean {
+export function wasLent({ item, fetchedAt }: HeldItem): boolean {
   const { issuedAt, tcbEvaluationDataNumber } = item.version;
   return tcbEvaluationDataNumber !== undefined && fetchedAt === issuedAt;
 }

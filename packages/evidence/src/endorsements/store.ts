@@ -8,7 +8,7 @@
  *
  * A store may be shared within a process, and a directory between processes.
  */
-import type { Clock, Crypto, Random } from '@witan/core';
+import { LruMap, type Clock, type Crypto, type Random } from '@witan/core';
 import type {
   SnpEndorsements,
   SnpEvidence,
@@ -111,6 +111,7 @@ export interface EndorsementGatherer {
 }
 
 const OCSP_PACE: RateLimiterOptions = { burst: 32, intervalMs: 200 };
+const USED_KEYS_MAX = 1024;
 const DAY_MS: number = 24 * 60 * 60 * 1000;
 const FAILURE_DELAY_MS_MAX: number = 10 * 60 * 1000;
 
@@ -119,6 +120,8 @@ export interface OpenedGatherer {
   readonly gatherer: EndorsementGatherer;
   readonly context: GatherContext;
   readonly ages: AgeOptions;
+  /** When a report or quote last needed an endorsement, by its key. */
+  readonly usedAt: LruMap<string, number>;
 }
 
 /**
@@ -161,16 +164,9 @@ export function openGatherer(
     onEvent,
   });
   const patient = { acquirer, keeper, trust, clock, onEvent, patienceMs: Number.POSITIVE_INFINITY };
-  // One implementation for three signatures: the kind of the evidence decides.
-  const endorsementsFor = (
-    evidence: SnpEvidence | TdxEvidence,
-    { patienceMs = Number.POSITIVE_INFINITY }: GatherOptions = {},
-  ): Promise<Gathered<object>> => {
-    const context: GatherContext = { ...patient, patienceMs };
-    return evidence.kind === 'snp' ? gatherSnp(evidence, context) : gatherTdx(evidence, context);
-  };
+  const usedAt = new LruMap<string, number>(USED_KEYS_MAX);
   const gatherer: EndorsementGatherer = {
-    endorsementsFor,
+    endorsementsFor: gathering(patient, usedAt),
     ocspResponsesFor: (chains, { patienceMs = Number.POSITIVE_INFINITY } = {}) =>
       ocsp?.gather(
         chains,
@@ -182,7 +178,24 @@ export function openGatherer(
       acquirer.close();
     },
   };
-  return { gatherer, context: patient, ages };
+  return { gatherer, context: patient, ages, usedAt };
+}
+
+/** One implementation for three signatures: the kind of the evidence decides. */
+function gathering(
+  patient: GatherContext,
+  usedAt: OpenedGatherer['usedAt'],
+): (evidence: SnpEvidence | TdxEvidence, options?: GatherOptions) => Promise<Gathered<object>> {
+  return async (evidence, { patienceMs = Number.POSITIVE_INFINITY } = {}) => {
+    const context: GatherContext = { ...patient, patienceMs };
+    const found = await (evidence.kind === 'snp'
+      ? gatherSnp(evidence, context)
+      : gatherTdx(evidence, context));
+    for (const { key, source } of found.parts) {
+      if (source !== 'missing') usedAt.set(key, context.clock.now());
+    }
+    return found;
+  };
 }
 
 function agesOf(options: EndorsementStoreOptions): AgeOptions {

@@ -54,6 +54,7 @@ export async function withPod(
   const endorsements = openEndorsements({
     settings: settings.endorsements,
     profile,
+    onlyIfConfigured: true,
     developmentRoots: initdata.developmentRoots,
     clock: systemClock,
     onEvent: (event) => {

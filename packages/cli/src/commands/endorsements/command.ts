@@ -1,6 +1,10 @@
 /** Defines `witan endorsements`. */
 import { VERIFY_CODES } from '../../exit-codes.ts';
 import { command, group, required, type Definition, type Flags } from '../define.ts';
+import { CLUSTER } from '../flags.ts';
+
+/** `push` attests nobody, so it has no use for a cache or a verified cluster. */
+const { '--endorsements <dir>': _cache, '--cluster <id>': _cluster, ...ENDPOINTS } = CLUSTER;
 
 /** Flags for the cache and for downloads. */
 export const CACHE: Flags = {
@@ -42,6 +46,16 @@ export const ENDORSEMENTS_COMMANDS: readonly Definition[] = [
     exitCodes: VERIFY_CODES,
     run: async (context, ...rest) =>
       (await import('./endorsements.ts')).endorsementsImport(context, ...rest, context.ports.clock),
+  }),
+  command('endorsements push <file>', {
+    description: 'send a bundle to Coordinators that cannot reach the vendors',
+    flags: {
+      '--owner-key <file>': 'key of an owner (default: the key of the context)',
+      ...ENDPOINTS,
+    },
+    example: 'witan endorsements push bundle.json --endpoint kubernetes:witan',
+    exitCodes: VERIFY_CODES,
+    run: async (...args) => (await import('./push.ts')).endorsementsPush(...args),
   }),
   command('endorsements list', {
     description: 'list the cache and how long each item is valid',

@@ -10,11 +10,12 @@
 import { PEM_BYTES_MAX } from '@witan/attestation';
 import { BytesError, IdError, fromBase64, fromUtf8, toBase64, unixMillis, utf8 } from '@witan/core';
 import type { UnixMillis } from '@witan/core';
+import type { CachedItem } from '../cache/disk.ts';
 import type { HeldItem } from '../cache/memory.ts';
 import { digestOf, encodeContent, type Content } from '../content.ts';
 import { EndorsementsError } from '../errors.ts';
 import { BODY_BYTES_MAX, BUNDLE_BYTES_MAX, BUNDLE_ITEMS_MAX } from '../limits.ts';
-import { parseKey } from './keys.ts';
+import { parseKey } from '../keys.ts';
 import { verifyItem } from '../verify/item.ts';
 import type { Trust } from '../verify/trust.ts';
 
@@ -121,6 +122,14 @@ export function isBundle(value: unknown): boolean {
  */
 export function readBundleUnverified(bytes: Uint8Array): readonly Content[] {
   return read(bytes).map(({ key, issuerChain, body }) => ({ key, issuerChain, body }));
+}
+
+/** As `readBundleUnverified`, with the fetch times, for a store that verifies them. */
+export function readBundleItems(bytes: Uint8Array): readonly CachedItem[] {
+  return read(bytes).map(({ key, issuerChain, body, fetchedAt }) => ({
+    content: { key, issuerChain, body },
+    fetchedAt,
+  }));
 }
 
 function verified(

@@ -1,6 +1,6 @@
 /** The endorsement store of the CLI, which also lists, fills, exports and imports its cache. */
 import { stateOf, type ItemState } from '../acquire.ts';
-import { listItems, type ListedItem } from './keys.ts';
+import { listItems, type ListedItem } from '../keys.ts';
 import type { GatheredPart } from '../gather/choose.ts';
 import { NVIDIA_OCSP } from '../gather/nvidia.ts';
 import { obtain } from './obtain.ts';

@@ -10,7 +10,7 @@ import { BUNDLE_BYTES_MAX } from '../limits.ts';
 import type { EndorsementKind } from '../request.ts';
 import { refuseRollback } from '../verify/item.ts';
 import type { Trust } from '../verify/trust.ts';
-import { listItems } from './keys.ts';
+import { listItems } from '../keys.ts';
 
 /** All kinds, in display order. */
 const ENDORSEMENT_KINDS: readonly EndorsementKind[] = [
@@ -145,7 +145,7 @@ function select(all: readonly HeldItem[], { kinds, keys }: BundleSelection): rea
 }
 
 /** A bundle is one line of text, so its encoding and line break can be restored. */
-async function readBundle(file: string): Promise<Uint8Array> {
+export async function readBundle(file: string): Promise<Uint8Array> {
   try {
     const bytes = await readBounded(file, BUNDLE_BYTES_MAX);
     if (bytes !== undefined) return utf8(`${decodeTextFile(bytes)?.trim() ?? ''}\n`);

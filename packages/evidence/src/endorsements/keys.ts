@@ -1,9 +1,9 @@
-/** Parses the keys of endorsements, and lists a cache by them. Only the CLI does either. */
+/** Parses the keys of endorsements, and lists a cache by them. Pods do neither. */
 import { SNP_PRODUCTS } from '@witan/attestation';
-import type { HeldItem } from '../cache/memory.ts';
-import type { EndorsementCache } from '../endorsement-cache.ts';
-import { KEY_LENGTH_MAX } from '../limits.ts';
-import { keyOf, type AmdVcekRequest, type EndorsementRequest } from '../request.ts';
+import type { HeldItem } from './cache/memory.ts';
+import type { EndorsementCache } from './endorsement-cache.ts';
+import { KEY_LENGTH_MAX } from './limits.ts';
+import { keyOf, type AmdVcekRequest, type EndorsementRequest } from './request.ts';
 
 /** An entry of the cache directory that verified. */
 export interface ListedItem extends HeldItem {

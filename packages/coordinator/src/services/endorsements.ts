@@ -1,0 +1,74 @@
+/** The service through which owners and replicas add and read endorsements. It needs no quorum. */
+import { sha256Hex, toHex } from '@witan/core';
+import {
+  addEndorsementsBytes,
+  decodeEndorsementList,
+  encodeEndorsementList,
+  ENDORSEMENTS_PER_MESSAGE_MAX,
+} from '@witan/evidence';
+import { nodeCrypto } from '@witan/keys';
+import { checkApproval, type ValidatedManifest } from '@witan/manifest';
+import { EndorsementService, type AddEndorsementsRequest } from '@witan/protocol';
+import {
+  PublicError,
+  serviceRegistration,
+  type AttestedPeer,
+  type ServiceRegistration,
+} from '@witan/transport';
+import { acceptable } from './refusals.ts';
+import type { ActiveManifest } from '../evidence/active-manifest.ts';
+import type { KeptEndorsements } from '../evidence/kept-endorsements.ts';
+import type { PeerClaims } from '../evidence/rules.ts';
+
+/** @param active absent while the replica waits for its own endorsements */
+export function endorsementService(
+  kept: KeptEndorsements | undefined,
+  active?: Pick<ActiveManifest, 'manifest' | 'cluster'>,
+): ServiceRegistration<PeerClaims> {
+  return serviceRegistration<typeof EndorsementService, PeerClaims>(EndorsementService, {
+    addEndorsements: async (request, { peer }) => {
+      if (kept === undefined) {
+        const message = 'this simulated replica has no endorsement store; set WITAN_ENDORSEMENTS';
+        throw new PublicError('FAILED_PRECONDITION', 'REQUEST_INVALID', message);
+      }
+      const members = active?.cluster?.members() ?? [];
+      const isMember = members.some(({ incarnation }) => incarnation === peer.spkiSha256);
+      if (peer.role === 'replica' && !isMember) {
+        const message = 'only cluster members may call this method';
+        throw new PublicError('FAILED_PRECONDITION', 'NOT_A_MEMBER', message);
+      }
+      const manifest = active?.manifest;
+      if (!isMember && manifest !== undefined) requireOwner(manifest, request, peer);
+      const items = acceptable(() => decodeEndorsementList(request.items));
+      // A stranger's `early` collateral must not make every TDX platform outdated.
+      const outcomes = await kept.inventory.add(items, isMember || manifest !== undefined);
+      return { outcomes, missing: isMember ? [] : [...(await kept.missing(0))] };
+    },
+
+    getEndorsements: ({ keys }) => {
+      const wanted = new Set(keys.slice(0, ENDORSEMENTS_PER_MESSAGE_MAX));
+      const found = kept?.inventory.items(wanted).slice(0, ENDORSEMENTS_PER_MESSAGE_MAX) ?? [];
+      return Promise.resolve({ items: encodeEndorsementList(found) });
+    },
+  });
+}
+
+/** The manifest is not confirmed by a quorum, which expired endorsements may have ended. */
+function requireOwner(
+  active: ValidatedManifest,
+  { signature }: AddEndorsementsRequest,
+  { channelBinding }: AttestedPeer<PeerClaims>,
+): void {
+  if (signature?.ownerFingerprint.byteLength !== 32) {
+    const message = 'only an owner may add endorsements; pass --owner-key';
+    throw new PublicError('PERMISSION_DENIED', 'OWNER_SIGNATURE_MISSING', message);
+  }
+  const approval = {
+    ownerFingerprint: sha256Hex(toHex(signature.ownerFingerprint)),
+    signature: signature.signature,
+  };
+  const check = { active, isFirst: false, crypto: nodeCrypto };
+  acceptable(() =>
+    checkApproval(approval, addEndorsementsBytes(channelBinding), check, 'signature'),
+  );
+}

@@ -1,0 +1,136 @@
+/** Endorsements that move between stores, for evidence that carries none. */
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { AMD_ROOTS, INTEL_ROOTS, type Evidence } from '@witan/attestation';
+import { healthyTdReport } from '@witan/attestation/testing';
+import { unixMillis } from '@witan/core';
+import { openGatherer } from '../src/endorsements/store.ts';
+import {
+  decodeEndorsementList,
+  encodeEndorsementList,
+  EndorsementInventory,
+  EndorsementsError,
+  endorsementSettings,
+} from '../src/index.ts';
+import { createIntelVendor } from '../testing/index.ts';
+import { createBench, DAY_MS, type Bench } from './support/bench.ts';
+
+let bench: Bench;
+beforeEach(async () => {
+  bench = await createBench();
+}, 60_000);
+afterEach(() => bench.close());
+
+function open(offline = true) {
+  const { url } = bench.mirror;
+  const store = openGatherer({
+    ...endorsementSettings({}, {}),
+    offline,
+    proxy: 'none',
+    clock: { now: () => unixMillis(bench.nowMs) },
+    baseUrls: { amdKds: url, intelPcs: url, intelCertificates: url },
+    roots: {
+      snp: { production: AMD_ROOTS, development: [bench.amd.authorities.fingerprint] },
+      tdx: { production: INTEL_ROOTS, development: [bench.intel.hierarchy.fingerprint] },
+    },
+  });
+  return Object.assign(new EndorsementInventory(store), { keeper: store.context.keeper });
+}
+
+const bare = (tee: 'snp' | 'tdx'): Evidence =>
+  tee === 'snp'
+    ? bench.amd.evidence()
+    : { kind: 'tdx', quote: bench.intel.hierarchy.quote(healthyTdReport()), endorsements: {} };
+
+async function fetched(tee: 'snp' | 'tdx') {
+  const online = open(false);
+  expect(await online.missingFor(bare(tee), Infinity)).toEqual([]);
+  return decodeEndorsementList(encodeEndorsementList(online.items()));
+}
+
+it.each([
+  ['snp', true],
+  ['snp', false],
+  ['tdx', true],
+  ['tdx', false],
+] as const)(
+  'completes %s evidence offline, also after a restart (source: %s)',
+  async (tee, isSource) => {
+    const [items, first, restarted] = [await fetched(tee), open(), open()];
+    expect(await first.missingFor(bare(tee), 0)).not.toEqual([]);
+    expect(await first.add(items, isSource)).toEqual(items.map(() => 'added'));
+    expect(await first.add(items, isSource)).toEqual(items.map(() => 'known'));
+    await restarted.add(first.items(), true);
+    expect(await restarted.missingFor(bare(tee), 0)).toEqual([]);
+    // A stranger cannot silence the alert.
+    expect(restarted.freshness()?.fetchedAt === bench.nowMs).toBe(isSource);
+  },
+);
+
+it('uses a CRL until its own expiry, and reports its age', async () => {
+  const times = { fetchedAt: bench.nowMs, validUntil: bench.nowMs + 100 * DAY_MS };
+  bench.mirror.fail('/crl', {
+    kind: 'answer',
+    body: bench.amd.crl({ nextUpdate: times.validUntil }),
+  });
+  const [items, store] = [await fetched('snp'), open()];
+  await store.add(items, true);
+  bench.nowMs += 99 * DAY_MS;
+  expect(await store.missingFor(bare('snp'), 0)).toEqual([]);
+  bench.nowMs += 2 * DAY_MS;
+  expect(store.freshness()).toBeUndefined();
+  expect(await store.missingFor(bare('snp'), 0)).toEqual(['amd-crl/Milan/VCEK']);
+  expect(store.freshness()).toEqual(times);
+  expect(await open().add(items, true)).toContain('expired');
+});
+
+it('keeps the newer of two CRLs, also if they arrive together', async () => {
+  const crls = async () =>
+    (await fetched('snp')).filter(({ content }) => content.key.includes('crl'));
+  const older = await crls();
+  const body = bench.amd.crl({ thisUpdate: bench.nowMs });
+  bench.mirror.fail('/crl', { kind: 'answer', body });
+  const [newer, store] = [await crls(), open()];
+  await Promise.all([store.add(newer, true), store.add(older, true)]);
+  bench.nowMs += DAY_MS;
+  const replayed = older.map((one) => ({ ...one, fetchedAt: unixMillis(bench.nowMs) }));
+  expect(await store.add(replayed, true)).toEqual(['known']);
+  expect(store.items().map(({ content }) => content.body)).toEqual([new Uint8Array(body)]);
+});
+
+it('lets no stranger raise the TCB evaluation data number, even through a member', async () => {
+  const standard = await fetched('tdx');
+  const { answers } = bench.intel;
+  const next = createIntelVendor({
+    keys: bench.intel.hierarchy.keys,
+    qeIdentity: { tcbEvaluationDataNumber: 99 },
+  });
+  bench.mirror.answers = (path) => {
+    const [answer, body] = [answers(path), next.answers(path)?.body];
+    return answer && body && path.includes('identity') ? { ...answer, body } : answer;
+  };
+  const [early, member, store] = [await fetched('tdx'), open(), open()];
+  const number = async () =>
+    (await store.keeper.find({ kind: 'intel-qe-identity' }))?.item.version.tcbEvaluationDataNumber;
+  await store.add(standard, true);
+  await member.add(early, false);
+  await store.add(member.items(), true);
+  expect(await number()).toBeLessThan(99);
+  await store.add(early, true);
+  expect(await number()).toBe(99);
+});
+
+it('takes no altered item from a damaged list (I10)', async () => {
+  const items = (await fetched('snp')).filter(({ content }) => content.key.includes('crl'));
+  const bytes = encodeEndorsementList(items);
+  for (let at = 0; at < bytes.length; at += at < 70 ? 1 : 61) {
+    expect(() => decodeEndorsementList(bytes.subarray(0, at))).toThrow(EndorsementsError);
+    const store = open();
+    try {
+      await store.add(decodeEndorsementList(bytes.with(at, (bytes[at] ?? 0) ^ 0x81)), true);
+    } catch (error) {
+      if (!(error instanceof EndorsementsError)) throw error;
+    }
+    for (const { content } of store.items()) expect(content.body).toEqual(items[0]?.content.body);
+  }
+  expect(() => decodeEndorsementList(bytes, 0)).toThrow(EndorsementsError);
+});
