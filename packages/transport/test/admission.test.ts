@@ -1,9 +1,11 @@
 /** Admission control: who is told to retry later, before any TLS handshake (I10). */
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { Duplex } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { ConcurrencyLimiter, RETRY_AFTER_MS_MAX, RetrySchedule } from '../src/index.ts';
+import { AdmissionControl } from '../src/admission/admission-control.ts';
 import { watchSaturation } from '../src/admission/saturation.ts';
 import { closeAll, codeOf, serve } from './support/fixture.ts';
 import { prover } from './support/hardware.ts';
@@ -68,6 +70,23 @@ it('limits handshakes in every phase, and more so while the event loop is satura
   [active, idle] = [50, 50];
   expect((await ask()).retryAfterMs).toBe(0);
   expect((await ask()).retryAfterMs).toBeGreaterThan(0);
+});
+
+it('asks deferred workloads to return no faster than slow hardware serves them', async () => {
+  let nowMs = 0;
+  const { signal } = new AbortController();
+  const handshakes = new ConcurrencyLimiter(1, () => nowMs);
+  await handshakes.run('', signal, () => Promise.resolve((nowMs += 2_000)));
+  const limits = { queuedMax: 0, admittedMax: 1, admittedSaturatedMax: 1 };
+  const control = new AdmissionControl(handshakes, limits);
+  let retryAfterMs = 0;
+  const write = (answer: Buffer): void => void (retryAfterMs = answer.readUInt32BE());
+  for (let pod = 0; pod < 20; pod += 1) {
+    const socket = new Duplex({ read: () => undefined, write });
+    socket.push('witan/1?');
+    await control.admit(socket as Socket, '', signal);
+  }
+  expect(retryAfterMs).toBe(RETRY_AFTER_MS_MAX);
 });
 
 it('notices a blocked event loop, and its recovery', async () => {

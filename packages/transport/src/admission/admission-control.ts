@@ -7,7 +7,10 @@ import { RetrySchedule } from './retry-schedule.ts';
 import { watchSaturation } from './saturation.ts';
 import { ConcurrencyLimiter, countAhead } from './concurrency-limiter.ts';
 
-/** Deferred clients return at 100 per second, a little less than one core can attest. */
+/**
+ * Deferred clients return as fast as handshakes end, which slow reports limit, and at most at 100
+ * per second, a little less than one core can attest.
+ */
 const RETRY_SPACING_MS = 10;
 /** A stream of new connections delays a handshake by at most this many event loop iterations. */
 const YIELDS_MAX = 16;
@@ -24,13 +27,14 @@ export class AdmissionControl {
   /** The sources of the admitted workloads that are still in their handshake. */
   readonly #admitted = new Map<Socket, string>();
   readonly #starts = new ConcurrencyLimiter(1);
-  readonly #retries = new RetrySchedule(RETRY_SPACING_MS);
+  readonly #retries: RetrySchedule;
   #accepted = 0;
 
   /** @param handshakes the limiter for the expensive phase of workloads' handshakes */
   constructor(handshakes: ConcurrencyLimiter, limits: AdmissionLimits) {
     this.#handshakes = handshakes;
     this.#limits = limits;
+    this.#retries = new RetrySchedule(RETRY_SPACING_MS, handshakes);
   }
 
   /**
