@@ -105,4 +105,4 @@ export {
 export type { Trust, TrustRequest } from './workload/trust.ts';
 export { ApprovedBuilds } from './trust/approved-builds.ts';
 export type { Removals } from './owner/removals.ts';
-export { pushEndorsements } from './owner/endorsements.ts';
+export { pushEndorsements, type PushResult } from './owner/endorsements.ts';

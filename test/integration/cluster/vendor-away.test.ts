@@ -39,7 +39,7 @@ const path = (name: string): string => join(directory, name);
 const witan = (...argv: string[]) => runWitan(argv, { WITAN_CONFIG_HOME: path('config') });
 const logOf = (slot: string): Promise<string> => readFile(cluster.layout.log(slot), 'utf8');
 const push = (bundle: string, endpoints: readonly string[], ...more: string[]) =>
-  witan('endorsements', 'push', bundle, '--endpoint', endpoints.join(), ...more);
+  witan('endorsements', 'push', bundle, '--endpoint', endpoints.join(), '--reference-values', cluster.layout.referenceValues, '--timeout', '120', ...more);
 
 async function start(slot: string): Promise<void> {
   const env = { WITAN_ENDORSEMENTS_OFFLINE: 'true' };
@@ -140,6 +140,16 @@ it(
   },
   TEST_MS,
 );
+
+it('reports no success for a replica that fails attestation', async () => {
+  const values = await readFile(cluster.layout.referenceValues, 'utf8');
+  await writeFile(path('other.json'), values.replaceAll(/[0-9a-f]{96}/g, 'ab'.repeat(48)));
+  const more = ['--reference-values', path('other.json'), '--timeout', '3'];
+  const key = ['--owner-key', deployment.ownerKeyFile];
+  const result = await push(path('pod.json'), cluster.endpoints.slice(0, 1), ...key, ...more);
+  expect(result.stdout).toContain('CLIENT_COORDINATOR_REFUSED');
+  expect(result.code).toBe(1);
+});
 
 it(
   'replaces a damaged file from the other replicas',

@@ -18,16 +18,24 @@ export interface EndorsementPush {
   readonly timeoutMs: number;
 }
 
+/** A replica's response. It is authentic only if the caller then attests `incarnation`. */
+export interface PushResult {
+  readonly incarnation: string;
+  /** One for each item. */
+  readonly outcomes: readonly string[];
+  /** The keys of the items that the replica still needs. */
+  readonly missing: readonly string[];
+}
+
 /**
  * The replica is not attested, because that takes the endorsements that it may lack. The items are
- * public, and the signature is valid on this connection only. The result is not authenticated.
+ * public, and the signature is valid on this connection only.
  *
- * @returns an outcome for each item, and the keys of those that the replica still needs
  * @throws TransportError, RemoteError
  */
 export async function pushEndorsements(
   push: EndorsementPush,
-): Promise<{ readonly outcomes: readonly string[]; readonly missing: readonly string[] }> {
+): Promise<PushResult> {
   const { address, lists, sign, timeoutMs } = push;
   const { tlsKeyPem, tlsCertificatePem, spkiDer } = createIncarnationIdentity();
   const connection = await connectAttested({
@@ -53,7 +61,7 @@ export async function pushEndorsements(
       outcomes.push(...texts(response.outcomes));
       missing = texts(response.missing);
     }
-    return { outcomes, missing };
+    return { incarnation: connection.peer.spkiSha256, outcomes, missing };
   } finally {
     connection.close();
   }

@@ -1,10 +1,7 @@
 /** Defines `witan endorsements`. */
 import { VERIFY_CODES } from '../../exit-codes.ts';
 import { command, group, required, type Definition, type Flags } from '../define.ts';
-import { CLUSTER } from '../flags.ts';
-
-/** `push` attests nobody, so it has no use for a cache or a verified cluster. */
-const { '--endorsements <dir>': _cache, '--cluster <id>': _cluster, ...ENDPOINTS } = CLUSTER;
+import { CLUSTER, FIRST_REFERENCE_VALUES, MANIFEST } from '../flags.ts';
 
 /** Flags for the cache and for downloads. */
 export const CACHE: Flags = {
@@ -51,7 +48,9 @@ export const ENDORSEMENTS_COMMANDS: readonly Definition[] = [
     description: 'send a bundle to Coordinators that cannot reach the vendors',
     flags: {
       '--owner-key <file>': 'key of an owner (default: the key of the context)',
-      ...ENDPOINTS,
+      ...MANIFEST,
+...FIRST_REFERENCE_VALUES,
+...CLUSTER,
     },
     example: 'witan endorsements push bundle.json --endpoint kubernetes:witan',
     exitCodes: VERIFY_CODES,

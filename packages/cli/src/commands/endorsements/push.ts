@@ -1,6 +1,6 @@
 /** `witan endorsements push`: sends a bundle to Coordinators that cannot reach the vendors. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pushEndorsements } from '@witan/client';
+import { pushEndorsements, type Client, type PushResult } from '@witan/client';
 import { CodedError, describeError } from '@witan/core';
 import {
   addEndorsementsBytes,
@@ -12,21 +12,25 @@ import {
   type CachedItem,
 } from '@witan/evidence';
 import { approveWith } from '../../checks/owner-keys.ts';
-import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../../context.ts';
+import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { table, type Output } from '../../output/printer.ts';
 import { openSigners } from '../../owner-keys/signer.ts';
 import { withInputFile } from '../../temporary-file.ts';
 import { endpointsOf } from '../../trust/connect.ts';
 import { storedKeys } from '../../workspace/stored.ts';
+import { clientFor, type StatusOptions } from '../status/status.ts';
 
-/** A waiting replica closes its port for a moment as soon as it has what it needs. */
-const ATTEMPTS_MAX = 4;
-const RETRY_MS = 2_000;
+const RETRY_MS = 1_000;
 
 /** Options of `push`. */
-export interface PushOptions extends ClusterOptions {
+export interface PushOptions extends Omit<StatusOptions, 'watch'> {
   readonly ownerKey?: string;
+}
+
+interface Replica {
+  readonly send: () => Promise<PushResult>;
+  readonly attest: () => Promise<string | undefined>;
 }
 
 type Row = Output['EndorsementsPush']['replicas'][number];
@@ -53,11 +57,16 @@ export async function endorsementsPush(
       (await approveWith(keys, addEndorsementsBytes(binding)))[0],
     timeoutMs: timeoutMsOf(options),
   };
+  const { client } = await clientFor(context, options);
   const replicas: Row[] = [];
   for (const endpoint of await endpointsOf(context, options)) {
-    const send = async () =>
-      await pushEndorsements({ ...push, address: await context.kubernetes.locate(endpoint) });
-    replicas.push({ endpoint, ...(await outcomeOf(send, items)) });
+    const replica: Replica = {
+      send: async () =>
+        await pushEndorsements({ ...push, address: await context.kubernetes.locate(endpoint) }),
+      attest: () => attest(client, endpoint),
+    };
+    const outcome = await outcomeOf(replica, items, push.timeoutMs, context.signal);
+    replicas.push({ endpoint, ...outcome });
   }
   const failed = replicas.filter(({ problems }) => problems.length > 0);
   const rows = replicas.map(({ endpoint, added, known }) => [endpoint, `${added}`, `${known}`]);
@@ -81,27 +90,55 @@ function listsOf(items: readonly CachedItem[]): readonly Uint8Array[] {
   );
 }
 
+/** @returns the incarnation at an endpoint. @throws ClientError */
+async function attest(client: Client, endpoint: string): Promise<string | undefined> {
+  for (const one of await client.getStatus()) {
+    if (one.kind === 'failed' && one.endpoint === endpoint) throw one.error;
+    if (one.kind === 'ok' && one.status.endpoint === endpoint) return one.status.incarnation;
+  }
+  return undefined;
+}
+
+/**
+ * Succeeds only if the key that acknowledged the items is then attested. A replica that was waiting
+ * for them starts with another key, so it gets them twice.
+ */
 async function outcomeOf(
-  send: () => ReturnType<typeof pushEndorsements>,
+  { send, attest: attested }: Replica,
   items: readonly CachedItem[],
+  timeoutMs: number,
+  signal: AbortSignal,
 ): Promise<Omit<Row, 'endpoint'>> {
-  for (let attempt = 1; ; attempt += 1) {
+  const endsAtMs = performance.now() + timeoutMs;
+  let counts: Pick<Row, 'added' | 'known'> | undefined;
+  const row = (...problems: string[]) => ({ added: 0, known: 0, ...counts, problems });
+  let result: PushResult | undefined;
+  for (;;) {
+    let problem = 'the attested replica is not the one that took the bundle';
     try {
-      const { outcomes, missing } = await send();
+      result ??= await send();
+      const { outcomes, incarnation } = result;
       const count = (outcome: string): number => outcomes.filter((one) => one === outcome).length;
-      const refused = items.flatMap(({ content: { key } }, at) => {
-        const outcome = outcomes[at] ?? 'unanswered';
-        return outcome === 'added' || outcome === 'known' ? [] : [`${key} is ${outcome}`];
-      });
-      const problems = [...refused, ...missing.map((key) => `${key} is missing`)];
-      return { added: count('added'), known: count('known'), problems };
+      counts ??= { added: count('added'), known: count('known') };
+      const problems = problemsOf(result, items);
+      if (problems.length > 0 || (await attested()) === incarnation) return row(...problems);
+      result = undefined;
     } catch (error) {
       if (!(error instanceof CodedError) || error instanceof CliError) throw error;
-      const isRefused = error.code === 'REMOTE_ERROR' && error.fields['status'] !== 'UNAVAILABLE';
-      if (isRefused || attempt === ATTEMPTS_MAX) {
-        return { added: 0, known: 0, problems: [describeError(error)] };
+      problem = describeError(error);
+      if (error.code === 'REMOTE_ERROR' && error.fields['status'] !== 'UNAVAILABLE') {
+        return row(problem);
       }
-      await sleep(RETRY_MS);
     }
+    if (signal.aborted || performance.now() + RETRY_MS > endsAtMs) return row(problem);
+    await sleep(RETRY_MS);
   }
+}
+
+function problemsOf({ outcomes, missing }: PushResult, items: readonly CachedItem[]): string[] {
+  const refused = items.flatMap(({ content: { key } }, at) => {
+    const outcome = outcomes[at] ?? 'unanswered';
+    return outcome === 'added' || outcome === 'known' ? [] : [`${key} is ${outcome}`];
+  });
+  return [...refused, ...missing.map((key) => `${key} is missing`)];
 }
