@@ -13,7 +13,10 @@ export function startReporter(pod: Pod, credentials: LiveCredentials): CallRepor
         SHORT_ATTEMPT_MS,
       );
       const report = { workload: pod.initdata.workload, calls };
-      await client.reportCalls(report);
+      // The signal ends only handshakes and pauses, not a call that is under way.
+      const close = (): void => pod.connection.close();
+      closed.addEventListener('abort', close);
+      await client.reportCalls(report).finally(() => closed.removeEventListener('abort', close));
     },
   });
   // Owners tighten the rules only once they know that a silent workload makes no calls.
