@@ -47,6 +47,8 @@ export interface VerificationRequest {
   readonly spkiDer: Uint8Array;
   /** Cluster ID that the peer claims; unverified. */
   readonly clusterId?: Uint8Array;
+  /** On a server, the peer's IPv4 address or IPv6 prefix. */
+  readonly caller?: string;
 }
 
 /** A verifier's answer. `code` and `detail` go to the local log only. */

@@ -215,9 +215,9 @@ export class Rules implements PeerAppraisal {
     );
   }
 
-  /** Adds the endorsements that the evidence lacks. */
-  async complete(evidence: Evidence): Promise<Evidence> {
-    return (await this.#options.endorsements?.complete(evidence)) ?? evidence;
+  /** Adds the endorsements that the evidence lacks. @param caller its unverified sender */
+  async complete(evidence: Evidence, caller?: string): Promise<Evidence> {
+    return (await this.#options.endorsements?.complete(evidence, caller)) ?? evidence;
   }
 
   /** Appraises a workload's evidence against the active manifest. */
@@ -337,11 +337,12 @@ export class Rules implements PeerAppraisal {
     peer: Omit<AttestationRefusal, 'checks'>,
     preface: string = '',
   ): Verification<PeerClaims> {
-    this.#options.refused?.add({ ...peer, checks: failedCheckCodes(result) });
+    const checks = failedCheckCodes(result);
+    this.#options.refused?.add({ ...peer, checks });
     const detail = preface + describeRefusal(result, this.#crypto);
     // Pods bring no endorsements. A download may be under way, or another replica may have them.
     const canFetch = peer.role === 'workload' && this.#options.endorsements !== undefined;
-    const notYet = canFetch && failedCheckCodes(result).every((code) => UNENDORSED.has(code));
+    const notYet = canFetch && checks.length > 0 && checks.every((code) => UNENDORSED.has(code));
     return { ok: false, code: result.code, detail, ...(notYet && { notYet }) };
   }
 
@@ -376,7 +377,8 @@ export class Rules implements PeerAppraisal {
     request: VerificationRequest,
   ): Promise<Verification<PeerClaims>> {
     try {
-      return judge(await this.complete(decodeEvidence(request.evidence)), request);
+      const { evidence, caller = 'dialled' } = request;
+      return judge(await this.complete(decodeEvidence(evidence), caller), request);
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       const code = String(error.code);

@@ -137,7 +137,7 @@ async function appraise(
   { manifest, checkUnchanged }: Scope,
   { evidence, reportData, gpus }: Attestation,
 ): Promise<{ readonly workload: string; readonly validUntilMs: number }> {
-  const complete = await rules.complete(evidence);
+  const complete = await rules.complete(evidence, 'key-broker');
   checkUnchanged();
   const verdict = rules.appraiseWorkload(complete, reportData);
   if (!verdict.ok) throw evidenceRefused(verdict.detail);

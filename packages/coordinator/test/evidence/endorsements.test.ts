@@ -1,5 +1,5 @@
 /** Peers whose endorsements are missing, held back or at their end: what the rules make of them. */
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import {
   AMD_ROOTS,
   encodeEvidence,
@@ -156,7 +156,9 @@ describe('a connection', () => {
   ])('%s', async (_what, renewed) => {
     serveList(HOUR_MS);
     const events: TransportEvent[] = [];
-    const rules = rulesWith(source());
+    const endorsements = source();
+    const complete = vi.spyOn(endorsements, 'complete');
+    const rules = rulesWith(endorsements);
     const server = createAttestedServer<PeerClaims>({
       identity: await identity(),
       prover: prover(),
@@ -177,6 +179,7 @@ describe('a connection', () => {
       clock,
       timeoutMs: 60_000,
     });
+    expect(complete).toHaveBeenCalledWith(expect.anything(), '127.0.0.1');
     offsetMs = 2 * HOUR_MS;
     mirror.heal();
     if (renewed) serveList(HOUR_MS);

@@ -80,6 +80,11 @@ const NO_CHAIN: Uint8Array = new Uint8Array();
 const HOUR_MS: number = 60 * 60 * 1000;
 /** Endorsements are refreshed this long before they expire, at most once an hour. */
 const REFRESH_BEFORE_END_MS: number = 72 * HOUR_MS;
+/**
+ * Anyone can invent chip IDs. Beyond `shared` pending downloads of them, each caller gets only one.
+ * At `max`, the rate limit still lets a CRL or the program's own certificate meet its deadline.
+ */
+const CHIP_DOWNLOADS = { shared: 3, max: 7 };
 
 /** Options of one request. */
 export interface AcquireOptions {
@@ -87,6 +92,7 @@ export interface AcquireOptions {
   readonly issuerChain?: Uint8Array | undefined;
   /** How long to wait for a download. */
   readonly patienceMs: number;
+  readonly caller?: string | undefined;
 }
 
 /** State of a cached endorsement at a time. */
@@ -108,6 +114,8 @@ export function stateOf(
 export class Acquirer {
   readonly #context: AcquireContext;
   readonly #flights: Map<string, Promise<VerifiedItem>> = new Map();
+  /** The callers of the pending downloads of chips' certificates, by key. */
+  readonly #callers: Map<string, string> = new Map();
   readonly #failures = new LruMap<string, PastFailure>(FAILURES_MAX);
   readonly #closing: AbortController = new AbortController();
 
@@ -117,7 +125,7 @@ export class Acquirer {
 
   /** Gets an endorsement. Never throws for network or disk failures. */
   async get(request: EndorsementRequest, options: AcquireOptions): Promise<Acquired> {
-    const { issuerChain = NO_CHAIN, patienceMs } = options;
+    const { issuerChain = NO_CHAIN, patienceMs, caller } = options;
     const { keeper, offline } = this.#context;
     let held = await keeper.find(request);
     if (held !== undefined && this.#stateOf(held) !== 'current') {
@@ -130,6 +138,7 @@ export class Acquirer {
     }
     try {
       if (offline) throw offlineProblem(state, held);
+      if (request.kind === 'amd-vcek' && caller !== undefined) this.#admit(keyOf(request), caller);
       const item = await this.#withRetries(this.#fly(request, issuerChain), patienceMs);
       return { kind: 'found', item, source: 'network', problem: undefined };
     } catch (error) {
@@ -187,11 +196,26 @@ export class Acquirer {
     }
   }
 
+  /** @throws EndorsementsError ENDORSEMENTS_BUSY */
+  #admit(key: string, caller: string): void {
+    if (this.#flights.has(key)) return;
+    const pending = [...this.#callers.values()];
+    const limit = pending.includes(caller) ? CHIP_DOWNLOADS.shared : CHIP_DOWNLOADS.max;
+    if (pending.length >= limit) {
+      const fields = { expected: `at most ${limit} pending certificates of chips` };
+      throw new EndorsementsError('ENDORSEMENTS_BUSY', { fields });
+    }
+    this.#callers.set(key, caller);
+  }
+
   #fly(request: EndorsementRequest, issuerChain: Uint8Array): Promise<VerifiedItem> {
     const key = keyOf(request);
     const running = this.#flights.get(key);
     if (running !== undefined) return running;
-    const flight = this.#fetch(request, issuerChain).finally(() => this.#flights.delete(key));
+    const flight = this.#fetch(request, issuerChain).finally(() => {
+this.#flights.delete(key);
+this.#callers.delete(key);
+});
     this.#flights.set(key, flight);
     return flight;
   }

@@ -28,8 +28,10 @@ export interface EndorsementSource {
    * Returns the evidence with all endorsements that could be obtained. A supplied one stays unless
    * a better one is known, so that the verifier can report its fault. Never rejects for bad
    * evidence or for network or disk failures.
+   *
+   * @param caller as in `GatherOptions`
    */
-  complete<Given extends AnyEvidence>(evidence: Given): Promise<Given>;
+  complete<Given extends AnyEvidence>(evidence: Given, caller?: string): Promise<Given>;
   /** The OCSP responses that could be obtained for NVIDIA's certificates. Never rejects either. */
   ocspResponses?(chains: OcspChains): Promise<readonly Uint8Array[]>;
 }
@@ -46,8 +48,8 @@ export function endorsementSource(
   options: GatherOptions = {},
 ): EndorsementSource {
   return {
-    complete: async <Given extends AnyEvidence>(evidence: Given): Promise<Given> => {
-      const endorsements = await endorsementsOf(store, evidence, options);
+    complete: async <Given extends AnyEvidence>(evidence: Given, caller?: string): Promise<Given> => {
+      const endorsements = await endorsementsOf(store, evidence, { ...options, caller });
       return sizeOf(endorsements) > ENDORSEMENTS_BYTES_MAX
         ? evidence
         : { ...evidence, endorsements };

@@ -78,6 +78,8 @@ export interface EndorsementStoreOptions {
 export interface GatherOptions {
   /** Maximum wait for downloads, which continue afterwards. Default: no limit. */
   readonly patienceMs?: number;
+  /** The unverified sender of the evidence, which gets only a share of the downloads. */
+  readonly caller?: string | undefined;
 }
 
 /** Endorsements for evidence. This is all that a TEE program uses. */
@@ -186,8 +188,8 @@ function gathering(
   patient: GatherContext,
   usedAt: OpenedGatherer['usedAt'],
 ): (evidence: SnpEvidence | TdxEvidence, options?: GatherOptions) => Promise<Gathered<object>> {
-  return async (evidence, { patienceMs = Number.POSITIVE_INFINITY } = {}) => {
-    const context: GatherContext = { ...patient, patienceMs };
+  return async (evidence, { patienceMs = Number.POSITIVE_INFINITY, caller } = {}) => {
+    const context: GatherContext = { ...patient, patienceMs, caller };
     const found = await (evidence.kind === 'snp'
       ? gatherSnp(evidence, context)
       : gatherTdx(evidence, context));

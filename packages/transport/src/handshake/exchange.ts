@@ -42,6 +42,8 @@ export interface ExchangeParty<Claims> {
   /** Absent only for role client. */
   readonly prover: ChannelProver | undefined;
   readonly clusterId: Uint8Array | undefined;
+  /** For the verifier's request. */
+  readonly caller?: string;
   /** Evidence types to announce. */
   readonly verifiableTypes: readonly string[];
   /** @throws TransportError ROLE_REFUSED */
@@ -254,6 +256,7 @@ async function judge<Claims>(
     expectedReportData,
     role: session.peer.role,
     spkiDer: session.peerSpkiDer,
+    ...(party.caller !== undefined && { caller: party.caller }),
     ...(session.peer.clusterId === undefined ? {} : { clusterId: session.peer.clusterId }),
   };
   const verification = await frames.guard(askVerifier(verifier, party.clock, request));

@@ -343,6 +343,7 @@ class Listener<Claims> implements AttestedServer<Claims> {
       let judgedAt = this.#reverifications;
       let result = await exchange(socket, frames, {
         side: 'server',
+        caller: networkOf(attempt.raw.remoteAddress),
         role: 'replica',
         identity: this.#options.identity,
         clock: this.#options.clock,

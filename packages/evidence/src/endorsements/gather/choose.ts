@@ -39,6 +39,7 @@ export interface GatherContext {
   readonly acquirer: Acquirer;
   /** How long to wait for downloads, in milliseconds. */
   readonly patienceMs: number;
+  readonly caller?: string | undefined;
   readonly keeper: EndorsementCache;
   readonly trust: Trust;
   readonly clock: Clock;
@@ -72,8 +73,8 @@ export async function choose(
   const hinted = hint === undefined ? undefined : verifiedHint(request, hint, context);
   const newest = hinted !== undefined && (await isNewest(hinted, issuerChain, context));
   if (newest) return chosen(key, 'evidence', hinted, undefined);
-  const { patienceMs } = context;
-  const acquired = await context.acquirer.get(request, { issuerChain, patienceMs });
+  const { patienceMs, caller } = context;
+  const acquired = await context.acquirer.get(request, { issuerChain, patienceMs, caller });
   if (acquired.kind === 'missing') {
     return { ...missing(key, acquired.problem), superseded: hinted !== undefined };
   }
