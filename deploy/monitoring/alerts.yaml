@@ -154,6 +154,7 @@ spec:
             severity: warning
           annotations:
             summary: Vendor endorsements have not been refreshed for two weeks.
+            runbook: docs/operate/endorsements.md#push-a-bundle
             description: >-
               {{ $labels.pod }} does not know of newer revocations. Restore its access to AMD or
               Intel, or run `witan endorsements push` with a new bundle.
@@ -165,6 +166,7 @@ spec:
             severity: critical
           annotations:
             summary: Vendor endorsements expire within two days.
+            runbook: docs/operate/endorsements.md#push-a-bundle
             description: >-
               {{ $labels.pod }} will then attest no pod or replica. Restore its access to AMD or
               Intel, or run `witan endorsements push` with a new bundle.

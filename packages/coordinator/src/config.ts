@@ -94,7 +94,9 @@ export function parseConfig(
   argv: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
 ): CoordinatorConfig | undefined {
-  const values = parseFlags(OPTIONS, argv, env, refuse);
+  // By default only the vendor's expiry applies, so that an outage stops no cluster earlier.
+  const maximumAge = { WITAN_ENDORSEMENTS_MAX_AGE: env['WITAN_ENDORSEMENTS_MAX_AGE'] || '3650' };
+  const values = parseFlags(OPTIONS, argv, { ...env, ...maximumAge }, refuse);
   if (values === undefined) return undefined;
   const given = (name: 'slot' | 'listen' | 'data' | 'initdata'): string => {
     const value = values[name];

@@ -253,7 +253,10 @@ class Wiring {
 
   #createProver(): ChannelProver {
     const provider = this.#endorsements.provider(this.#options.evidenceProvider);
-    const prove = proveWith(provider, (presented) => this.#rules.recordOwn(presented));
+    const prove = proveWith(provider, (presented) => {
+      this.#rules.recordOwn(presented);
+      this.#endorsements.kept?.recordOwn(presented.evidence);
+    });
     return { evidenceTypes: [provider.kind], prove };
   }
 

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { AMD_ROOTS, INTEL_ROOTS, type Evidence } from '@witan/attestation';
 import { healthyTdReport } from '@witan/attestation/testing';
-import { unixMillis } from '@witan/core';
+import { concatBytes, unixMillis, utf8 } from '@witan/core';
 import { openGatherer } from '../src/endorsements/store.ts';
 import {
   decodeEndorsementList,
@@ -23,7 +23,7 @@ afterEach(() => bench.close());
 function open(offline = true) {
   const { url } = bench.mirror;
   const store = openGatherer({
-    ...endorsementSettings({}, {}),
+    ...endorsementSettings({ 'endorsements-max-age': '3650' }, {}),
     offline,
     proxy: 'none',
     clock: { now: () => unixMillis(bench.nowMs) },
@@ -59,10 +59,12 @@ it.each([
     expect(await first.missingFor(bare(tee), 0)).not.toEqual([]);
     expect(await first.add(items, isSource)).toEqual(items.map(() => 'added'));
     expect(await first.add(items, isSource)).toEqual(items.map(() => 'known'));
-    await restarted.add(first.items(), true);
+    await restarted.add(first.items(), false);
     expect(await restarted.missingFor(bare(tee), 0)).toEqual([]);
-    // A stranger cannot silence the alert.
-    expect(restarted.freshness()?.fetchedAt === bench.nowMs).toBe(isSource);
+    // Only an owner can silence the alert, or postpone a download.
+    await first.missingFor(bare(tee), 0);
+    expect(first.freshness()?.fetchedAt === bench.nowMs).toBe(isSource);
+    expect(restarted.freshness()?.fetchedAt).toBeLessThan(bench.nowMs);
   },
 );
 
@@ -97,12 +99,15 @@ it('keeps the newer of two CRLs, also if they arrive together', async () => {
   expect(store.items().map(({ content }) => content.body)).toEqual([new Uint8Array(body)]);
 });
 
-it('lets no stranger raise the TCB evaluation data number, even through a member', async () => {
+it('lets only an owner raise the TCB evaluation data number, until that document expires', async () => {
   const standard = await fetched('tdx');
   const { answers } = bench.intel;
   const next = createIntelVendor({
     keys: bench.intel.hierarchy.keys,
-    qeIdentity: { tcbEvaluationDataNumber: 99 },
+    qeIdentity: {
+      tcbEvaluationDataNumber: 99,
+      nextUpdate: new Date(bench.nowMs + DAY_MS).toISOString().replace(/\.\d+/, ''),
+    },
   });
   bench.mirror.answers = (path) => {
     const [answer, body] = [answers(path), next.answers(path)?.body];
@@ -112,11 +117,25 @@ it('lets no stranger raise the TCB evaluation data number, even through a member
   const number = async () =>
     (await store.keeper.find({ kind: 'intel-qe-identity' }))?.item.version.tcbEvaluationDataNumber;
   await store.add(standard, true);
-  await member.add(early, false);
-  await store.add(member.items(), true);
+  await member.add(early, true);
+  await store.add(member.items(), false);
   expect(await number()).toBeLessThan(99);
   await store.add(early, true);
+  await store.add(standard, true);
   expect(await number()).toBe(99);
+  bench.nowMs += 2 * DAY_MS;
+  await store.add(standard, true);
+  expect(await number()).toBeLessThan(99);
+});
+
+it.each(['body', 'issuerChain'] as const)('refuses a document with a padded %s', async (part) => {
+  const items = (await fetched('tdx')).filter(({ content }) => content.key.includes('identity'));
+  const padded = (length: number) =>
+    items.map(({ content, fetchedAt }) => {
+      const bytes = concatBytes(content[part], utf8('\n'.repeat(length)));
+      return { content: { ...content, [part]: bytes }, fetchedAt };
+    });
+  expect(await open().add([...padded(20_000), ...padded(2)], false)).toEqual(['invalid', 'added']);
 });
 
 it('takes no altered item from a damaged list (I10)', async () => {

@@ -58,17 +58,18 @@ it('a root that is listed counts in development, from mirror and cache', async (
 
 it.each([
   [{}, false],
-  [{ WITAN_ENDORSEMENTS_MIRROR: 'kds=http://127.0.0.1:1' }, true],
-  [{ WITAN_ENDORSEMENTS_PROXY: 'none' }, true],
-])('a pod with the settings %j has a source of its own: %s', async (env, hasSource) => {
+  [{ proxy: 'none' }, true],
+])('a pod with the settings %j has a store, and downloads: %s', async (more, downloads) => {
   bench = await createBench();
-  const { source } = openEndorsements({
-    settings: endorsementSettings({}, env),
+  const program = openEndorsements({
+    settings: { ...endorsementSettings({}, {}), baseUrls: { amdKds: bench.mirror.url }, ...more },
     profile: 'production',
     onlyIfConfigured: true,
     developmentRoots: [],
     clock: { now: () => bench.nowMs as UnixMillis },
     onEvent: () => undefined,
   });
-  expect(source !== undefined).toBe(hasSource);
+  expect(await program.source?.complete(bench.amd.evidence())).toBeDefined();
+  program.close();
+  expect(bench.mirror.requests.length > 0).toBe(downloads);
 });

@@ -84,7 +84,7 @@ describe('settings', () => {
     const none = endorsementSettings({}, { WITAN_ENDORSEMENTS: '' });
     expect(none).toEqual({
       given: false,
-      maximumAgeMs: 3650 * 24 * 3600 * 1000,
+      maximumAgeMs: 30 * 24 * 3600 * 1000,
       offline: false,
       baseUrls: {},
     });

@@ -39,7 +39,25 @@ const path = (name: string): string => join(directory, name);
 const witan = (...argv: string[]) => runWitan(argv, { WITAN_CONFIG_HOME: path('config') });
 const logOf = (slot: string): Promise<string> => readFile(cluster.layout.log(slot), 'utf8');
 const push = (bundle: string, endpoints: readonly string[], ...more: string[]) =>
-  witan('endorsements', 'push', bundle, '--endpoint', endpoints.join(), '--reference-values', cluster.layout.referenceValues, '--timeout', '120', ...more);
+  witan(
+    'endorsements',
+    'push',
+    bundle,
+    '--endpoint',
+    endpoints.join(),
+    '--reference-values',
+    cluster.layout.referenceValues,
+    '--timeout',
+    '120',
+    ...more,
+  );
+
+async function fetchedAt(slot: string): Promise<number> {
+  const metrics = await fetch(`http://${cluster.slot(slot).operators ?? ''}/metrics`);
+  return Number(
+    /^witan_endorsements_fetch_timestamp_seconds (\d+)$/m.exec(await metrics.text())?.[1],
+  );
+}
 
 async function start(slot: string): Promise<void> {
   const env = { WITAN_ENDORSEMENTS_OFFLINE: 'true' };
@@ -93,7 +111,10 @@ async function prepare(started: DevCluster): Promise<void> {
   const partial = await push(await exportFor('witan-1'), first);
   expect(partial.stdout).toMatch(/amd-vcek\S+ is missing/);
   expect(partial.code).toBe(1);
-  expect(await push(await exportFor(...SLOTS), first)).toMatchObject({ code: 0 });
+  // Nobody is an owner yet, so the pod's certificate is not taken.
+  const whole = await push(await exportFor(...SLOTS, 'pod'), cluster.endpoints);
+  expect(whole).toMatchObject({ code: 0 });
+  expect(whole.stderr).toContain('Push again');
   await waitForStatuses(
     cluster,
     'a leader',
@@ -135,8 +156,8 @@ it(
       code: 0,
     });
     expect(await pod).toMatchObject({ exit: { exitCode: 0 } });
-    const metrics = await fetch(`http://${cluster.slot('witan-2').operators ?? ''}/metrics`);
-    expect(await metrics.text()).toMatch(/^witan_endorsements_fetch_timestamp_seconds \d{10}$/m);
+    // A member's word does not count as a download.
+    expect(await fetchedAt('witan-2')).toBeLessThan(await fetchedAt('witan-0'));
   },
   TEST_MS,
 );
@@ -166,6 +187,7 @@ it(
 it(
   'starts alone from a block device, and from a directory',
   async () => {
+    const pushedAt = await fetchedAt('witan-0');
     for (const slot of SLOTS) await cluster.killSlot(slot);
     for (const slot of ['witan-0', 'witan-2']) {
       await start(slot);
@@ -176,6 +198,8 @@ it(
         WAIT.timeout,
       );
       expect(statuses).toMatchObject([{ slot }]);
+      // Nor does the volume's.
+      expect(await fetchedAt(slot)).toBeLessThan(pushedAt);
       await cluster.killSlot(slot);
     }
   },

@@ -125,7 +125,7 @@ export interface Output {
 
   readonly EndorsementsList: { readonly "ok": boolean; readonly "directory": string; readonly "items": readonly ({ readonly "key": string; readonly "kind": string; readonly "state": string; readonly "fetchedAt": string; readonly "validFrom": string; readonly "validUntil": string; readonly "bytes": number; readonly "rootFingerprint": string; readonly "tcbEvaluationDataNumber"?: number | undefined })[] };
 
-  readonly EndorsementsPush: { readonly "ok": boolean; readonly "replicas": readonly ({ readonly "endpoint": string; readonly "added": number; readonly "known": number; readonly "problems": readonly (string)[] })[] };
+  readonly EndorsementsPush: { readonly "ok": boolean; readonly "replicas": readonly ({ readonly "endpoint": string; readonly "added": number; readonly "known": number; readonly "skipped": number; readonly "problems": readonly (string)[] })[] };
 
   readonly EvidenceCollect: { readonly "ok": boolean; readonly "tee": string; readonly "nonce": string | null; readonly "reportData": string; readonly "out"?: string | undefined; readonly "evidence"?: string | undefined };
 

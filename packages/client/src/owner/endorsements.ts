@@ -33,9 +33,7 @@ export interface PushResult {
  *
  * @throws TransportError, RemoteError
  */
-export async function pushEndorsements(
-  push: EndorsementPush,
-): Promise<PushResult> {
+export async function pushEndorsements(push: EndorsementPush): Promise<PushResult> {
   const { address, lists, sign, timeoutMs } = push;
   const { tlsKeyPem, tlsCertificatePem, spkiDer } = createIncarnationIdentity();
   const connection = await connectAttested({

@@ -41,7 +41,7 @@ export class EndorsementFile {
       if (!(await fs.list(this.#directory)).includes(NAME)) return;
       const bytes = await fs.read(join(this.#directory, NAME), BYTES_MAX);
       const items = decodeEndorsementList(bytes ?? new Uint8Array(), ITEMS_MAX);
-      const outcomes = await this.#inventory.add(items.toReversed(), true);
+      const outcomes = await this.#inventory.add(items, false);
       const found = outcomes.filter((one) => one === 'added' || one === 'known').length;
       this.#log.info('stored endorsements read', { expected: items.length, found });
       this.#saved = new Set(this.#inventory.items().map(({ stamp }) => stamp));
@@ -59,8 +59,10 @@ export class EndorsementFile {
       const volumeBytes = (await roomAt(this.#directory))?.byteLength ?? Infinity;
       let leftBytes = Math.min(BYTES_MAX, volumeBytes * VOLUME_SHARE);
       const fitting = items.slice(0, ITEMS_MAX).filter(({ content: { body, issuerChain } }) => {
-        leftBytes -= body.byteLength + issuerChain.byteLength + ITEM_OVERHEAD_BYTES;
-        return leftBytes >= 0;
+        const bytes = body.byteLength + issuerChain.byteLength + ITEM_OVERHEAD_BYTES;
+        if (bytes > leftBytes) return false;
+        leftBytes -= bytes;
+        return true;
       });
       const parts = [encodeEndorsementList(fitting)];
       const file = await createDurably(journalFsAt(this.#directory), this.#directory, NAME, parts);

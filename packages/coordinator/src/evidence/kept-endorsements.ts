@@ -4,6 +4,8 @@ import { backoffMs, describeError } from '@witan/core';
 import {
   encodeEndorsementList,
   ENDORSEMENTS_PER_MESSAGE_MAX,
+  type AddOutcome,
+  type CachedItem,
   type EndorsementInventory,
   type InventoryItem,
 } from '@witan/evidence';
@@ -33,7 +35,7 @@ interface Progress {
 /** The endorsements of one replica. */
 export class KeptEndorsements {
   readonly inventory: EndorsementInventory;
-  readonly #own: Evidence;
+  #own: Evidence;
   readonly #log: EventLog;
   readonly #file: EndorsementFile;
   readonly #timers: NodeJS.Timeout[] = [];
@@ -76,6 +78,25 @@ export class KeptEndorsements {
   /** The keys of the items that this replica's own evidence lacks. */
   missing(patienceMs: number): Promise<readonly string[]> {
     return this.inventory.missingFor(this.#own, patienceMs);
+  }
+
+  /** Takes from a stranger only what this replica's own evidence lacks. */
+  async addMissing(items: readonly CachedItem[]): Promise<AddOutcome[]> {
+    const outcomes: AddOutcome[] = [];
+    let missing = await this.missing(0);
+    for (const one of items) {
+      if (missing.includes(one.content.key)) {
+        outcomes.push(...(await this.inventory.add([one], false)));
+        // The key of a chip's certificate is known only once its issuers are.
+        missing = await this.missing(0);
+      } else outcomes.push('skipped');
+    }
+    return outcomes;
+  }
+
+  /** A firmware update without a restart changes the certificate that the replica needs. */
+  recordOwn(evidence: Evidence): void {
+    this.#own = evidence;
   }
 
   gauges(): GaugeValues {

@@ -342,7 +342,7 @@ export class Rules implements PeerAppraisal {
     const detail = preface + describeRefusal(result, this.#crypto);
     // Pods bring no endorsements. A download may be under way, or another replica may have them.
     const canFetch = peer.role === 'workload' && this.#options.endorsements !== undefined;
-    const notYet = canFetch && checks.length > 0 && checks.every((code) => UNENDORSED.has(code));
+    const notYet = canFetch && checks.every((code) => UNENDORSED.has(code));
     return { ok: false, code: result.code, detail, ...(notYet && { notYet }) };
   }
 

@@ -28,7 +28,7 @@ export interface AttestedPeers {
   readonly verifier: () => ChannelVerifier<PeerClaims>;
 }
 
-/** Opens mutually attested channels (I1), the only kind that a Coordinator opens to peers. */
+/** Opens mutually attested channels (I1), the only kind that a started replica opens to peers. */
 export function attestedPeers(
   peers: AttestedPeers,
 ): (address: string, signal: AbortSignal) => Promise<PeerConnection> {

@@ -40,8 +40,10 @@ export function endorsementService(
       const manifest = active?.manifest;
       if (!isMember && manifest !== undefined) requireOwner(manifest, request, peer);
       const items = acceptable(() => decodeEndorsementList(request.items));
-      // A stranger's `early` collateral must not make every TDX platform outdated.
-      const outcomes = await kept.inventory.add(items, isMember || manifest !== undefined);
+      const isStranger = !isMember && manifest === undefined;
+      const outcomes = await (isStranger
+        ? kept.addMissing(items)
+        : kept.inventory.add(items, !isMember));
       return { outcomes, missing: isMember ? [] : [...(await kept.missing(0))] };
     },
 

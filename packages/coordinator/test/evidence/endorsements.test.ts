@@ -208,6 +208,7 @@ describe('settings of a Coordinator', () => {
       baseUrls: { amdKds: 'http://mirror' },
     });
     expect(parseConfig(all, {})?.endorsements.given).toBe(false);
+    expect(parseConfig(all, {})?.endorsements.maximumAgeMs).toBe(3650 * 24 * HOUR_MS);
   });
 
   it('are refused with the option that is wrong', () => {

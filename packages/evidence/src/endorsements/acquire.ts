@@ -213,9 +213,9 @@ export class Acquirer {
     const running = this.#flights.get(key);
     if (running !== undefined) return running;
     const flight = this.#fetch(request, issuerChain).finally(() => {
-this.#flights.delete(key);
-this.#callers.delete(key);
-});
+      this.#flights.delete(key);
+      this.#callers.delete(key);
+    });
     this.#flights.set(key, flight);
     return flight;
   }

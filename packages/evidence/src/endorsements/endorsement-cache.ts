@@ -74,13 +74,20 @@ export class EndorsementCache {
    *
    * @throws EndorsementsError ENDORSEMENTS_ROLLBACK; an unwritable disk does not throw
    */
-  async keep(item: VerifiedItem, fetchedAt: UnixMillis): Promise<void> {
+  async keep(
+    item: VerifiedItem,
+    fetchedAt: UnixMillis,
+    now: UnixMillis = fetchedAt,
+  ): Promise<void> {
     await this.findNewest(item.request);
     // Read after the wait, during which another caller may have stored a newer one.
     const kept = this.#memory.peek(item.key);
     // Versions under different roots are not comparable.
     const comparable = kept?.item.rootFingerprint === item.rootFingerprint;
-    refuseRollback(comparable ? kept.item.version : undefined, item.version);
+    // An `early` document that has expired must not keep out all `standard` ones.
+    const hasNumber = item.version.tcbEvaluationDataNumber !== undefined;
+    const isFloor = comparable && !(hasNumber && kept.item.notAfter < now);
+    refuseRollback(isFloor ? kept.item.version : undefined, item.version);
     this.#memory.set(item.key, { item, fetchedAt });
     try {
       await this.#disk?.write({ content: item, fetchedAt });
@@ -173,10 +180,10 @@ function isBehind(held: HeldItem, other: HeldItem | undefined): boolean {
 }
 
 /**
- * Whether a stored document came from a peer. Such an entry has its issue time as the fetch time,
- * on a data volume and in the cache directories of the first release.
+ * Whether the first release cached this entry from a peer. It stored such documents with the
+ * fetched ones, using the issue time as the fetch time.
  */
-export function wasLent({ item, fetchedAt }: HeldItem): boolean {
+function wasLent({ item, fetchedAt }: HeldItem): boolean {
   const { issuedAt, tcbEvaluationDataNumber } = item.version;
   return tcbEvaluationDataNumber !== undefined && fetchedAt === issuedAt;
 }

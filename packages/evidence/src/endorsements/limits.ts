@@ -14,6 +14,8 @@ export const BODY_BYTES_MAX: number = Math.max(
 );
 /** A file of the cache: body, issuer chain and their head. */
 export const CONTENT_BYTES_MAX: number = BODY_BYTES_MAX + PEM_BYTES_MAX + 1024;
+/** An item without its CRL or signed document. More is padding, which would displace others. */
+export const UNSIGNED_BYTES_MAX: number = 16 * 1024;
 /** An entry of the cache's index. */
 export const INDEX_ENTRY_BYTES_MAX = 4096;
 /** A request key; the longest is that of a VCEK with about 200 characters. */

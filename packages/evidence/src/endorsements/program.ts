@@ -23,7 +23,7 @@ export interface ProgramOptions {
   readonly developmentRoots: readonly string[];
   readonly clock: Clock;
   readonly crypto?: Crypto;
-  /** For pods: use no source unless one is configured, because the Coordinators have them. */
+  /** For pods: download nothing unless a source is configured, but remember the newest CRLs. */
   readonly onlyIfConfigured?: boolean;
   /** For a program that verifies GPUs. */
   readonly ocsp?: typeof NVIDIA_OCSP;
@@ -45,26 +45,34 @@ export interface ProgramEndorsements {
 /** @throws EndorsementsError ENDORSEMENTS_OPTION_INVALID */
 export function openEndorsements(options: ProgramOptions): ProgramEndorsements {
   const { settings, profile, clock, crypto, onEvent } = options;
-  const isUnwanted = options.onlyIfConfigured === true && settings.proxy === undefined;
-  if ((profile === 'development' || isUnwanted) && !settings.given) {
-    const asItIs = <Provider>(provider: Provider): Provider => provider;
+  const asItIs = <Provider>(provider: Provider): Provider => provider;
+  if (profile === 'development' && !settings.given) {
     return { source: undefined, provider: asItIs, close: () => undefined };
   }
   const { given: _given, ...chosen } = settings;
+  const isPassive =
+    options.onlyIfConfigured === true && !settings.given && settings.proxy === undefined;
   const development = profile === 'development' ? options.developmentRoots : [];
   const roots = {
     snp: { production: AMD_ROOTS, development },
     tdx: { production: INTEL_ROOTS, development },
   };
   const store = openGatherer(
-    { ...chosen, clock, roots, onEvent, ...(crypto && { crypto }) },
+    {
+      ...chosen,
+      ...(isPassive && { offline: true }),
+      clock,
+      roots,
+      onEvent,
+      ...(crypto && { crypto }),
+    },
     options.ocsp,
   );
   const source = endorsementSource(store.gatherer, { patienceMs: HANDSHAKE_DOWNLOAD_TIMEOUT_MS });
   return {
     source,
     store,
-    provider: (provider) => endorsedProvider(provider, source),
+    provider: isPassive ? asItIs : (provider) => endorsedProvider(provider, source),
     close: () => {
       store.gatherer.close();
     },

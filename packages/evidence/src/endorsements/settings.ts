@@ -28,8 +28,8 @@ export const ENDORSEMENT_USAGE = `Fetching AMD, Intel and NVIDIA collateral:
                                  (WITAN_ENDORSEMENTS_MIRROR, comma separated)
   --endorsements-proxy URL       proxy, or none; default HTTPS_PROXY (WITAN_ENDORSEMENTS_PROXY)
   --endorsements-offline         never use the network           (WITAN_ENDORSEMENTS_OFFLINE=true)
-  --endorsements-max-age DAYS    maximum age of cached CRLs and collateral; default their expiry
-                                 (WITAN_ENDORSEMENTS_MAX_AGE)`;
+  --endorsements-max-age DAYS    maximum age of cached CRLs and collateral; default 30, or
+                                 their expiry in a Coordinator (WITAN_ENDORSEMENTS_MAX_AGE)`;
 
 /** Parsed flag values, named as in `ENDORSEMENT_OPTIONS`. */
 export interface EndorsementValues {
@@ -50,7 +50,7 @@ export interface EndorsementSettings extends Pick<
 }
 
 const DAY_MS: number = 24 * 60 * 60 * 1000;
-/** Also the default, which leaves only the vendor's expiry. */
+const MAXIMUM_AGE_DAYS_DEFAULT = '30';
 const MAXIMUM_AGE_DAYS_MAX = 3650;
 const MIRRORS: ReadonlyMap<string, keyof BaseUrls> = new Map([
   ['kds', 'amdKds'],
@@ -67,7 +67,6 @@ const MIRRORS: ReadonlyMap<string, keyof BaseUrls> = new Map([
 export function endorsementSettings(
   values: EndorsementValues,
   env: Readonly<Record<string, string | undefined>>,
-  defaultAgeDays: number = MAXIMUM_AGE_DAYS_MAX,
 ): EndorsementSettings {
   const given = (name: string): string | undefined => {
     const value = env[name];
@@ -81,7 +80,7 @@ export function endorsementSettings(
   const maximumAge = values['endorsements-max-age'] ?? given('WITAN_ENDORSEMENTS_MAX_AGE');
   return {
     given: directory !== undefined || mirrors.length > 0 || offline,
-    maximumAgeMs: readDays(maximumAge ?? String(defaultAgeDays)) * DAY_MS,
+    maximumAgeMs: readDays(maximumAge ?? MAXIMUM_AGE_DAYS_DEFAULT) * DAY_MS,
     offline,
     baseUrls: readMirrors(mirrors),
     ...(directory === undefined ? {} : { directory }),

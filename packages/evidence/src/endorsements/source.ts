@@ -48,7 +48,10 @@ export function endorsementSource(
   options: GatherOptions = {},
 ): EndorsementSource {
   return {
-    complete: async <Given extends AnyEvidence>(evidence: Given, caller?: string): Promise<Given> => {
+    complete: async <Given extends AnyEvidence>(
+      evidence: Given,
+      caller?: string,
+    ): Promise<Given> => {
       const endorsements = await endorsementsOf(store, evidence, { ...options, caller });
       return sizeOf(endorsements) > ENDORSEMENTS_BYTES_MAX
         ? evidence

@@ -49,8 +49,8 @@ export const ENDORSEMENTS_COMMANDS: readonly Definition[] = [
     flags: {
       '--owner-key <file>': 'key of an owner (default: the key of the context)',
       ...MANIFEST,
-...FIRST_REFERENCE_VALUES,
-...CLUSTER,
+      ...FIRST_REFERENCE_VALUES,
+      ...CLUSTER,
     },
     example: 'witan endorsements push bundle.json --endpoint kubernetes:witan',
     exitCodes: VERIFY_CODES,

@@ -37,9 +37,6 @@ import { refuseExisting } from '../../files.ts';
 import { withInputFile, withOutputFile } from '../../temporary-file.ts';
 import { table, type Output } from '../../output/printer.ts';
 
-/** A bundle should not start out old. */
-const MAX_AGE_DAYS = 30;
-
 /** Options that all three commands take, as commander gives them. */
 export interface CacheOptions {
   readonly endorsements?: string;
@@ -168,7 +165,6 @@ export async function storeOptions(
       'endorsements-max-age': maxAge,
     },
     env,
-    MAX_AGE_DAYS,
   );
   const roots = await readTrustRoots(trustRoot);
   printer.note(warnOfRoots(roots));

@@ -22,6 +22,8 @@ import { storedKeys } from '../../workspace/stored.ts';
 import { clientFor, type StatusOptions } from '../status/status.ts';
 
 const RETRY_MS = 1_000;
+const SKIPPED =
+  'A replica without a manifest takes only what it lacks. Push again once the cluster serves.\n';
 
 /** Options of `push`. */
 export interface PushOptions extends Omit<StatusOptions, 'watch'> {
@@ -42,7 +44,10 @@ export async function endorsementsPush(
   options: PushOptions,
 ): Promise<void> {
   const source = { path: file, what: 'bundle', bytesMax: BUNDLE_BYTES_MAX };
-  const items = readBundleItems(await withInputFile(source, readBundle));
+  // In this order, AMD's issuers precede the certificates that need them.
+  const items = readBundleItems(await withInputFile(source, readBundle)).toSorted((a, b) =>
+    a.content.key < b.content.key ? -1 : 1,
+  );
   const paths =
     options.ownerKey === undefined ? await storedKeys(context, options) : [options.ownerKey];
   const keys = (await openSigners(context, paths.slice(0, 1))).map((signer) => ({
@@ -69,14 +74,17 @@ export async function endorsementsPush(
     replicas.push({ endpoint, ...outcome });
   }
   const failed = replicas.filter(({ problems }) => problems.length > 0);
-  const rows = replicas.map(({ endpoint, added, known }) => [endpoint, `${added}`, `${known}`]);
+  const rows = replicas.map(({ endpoint, added, known, skipped }) =>
+    [endpoint, added, known, skipped].map(String),
+  );
   const lines = failed.flatMap(({ endpoint, problems }) =>
     problems.map((one) => `${endpoint}: ${one}\n`),
   );
   context.printer.result<'EndorsementsPush'>(
     { ok: failed.length === 0, replicas },
-    table([['ENDPOINT', 'ADDED', 'NOT NEEDED'], ...rows]) + lines.join(''),
+    table([['ENDPOINT', 'ADDED', 'KNOWN', 'SKIPPED'], ...rows]) + lines.join(''),
   );
+  if (replicas.some(({ skipped }) => skipped > 0)) context.printer.note(SKIPPED);
   if (failed.length === 0) return;
   const fields = { endpoints: failed.map(({ endpoint }) => endpoint) };
   throw new CliError('CLI_ENDORSEMENTS_NOT_PUSHED', { fields });
@@ -110,8 +118,8 @@ async function outcomeOf(
   signal: AbortSignal,
 ): Promise<Omit<Row, 'endpoint'>> {
   const endsAtMs = performance.now() + timeoutMs;
-  let counts: Pick<Row, 'added' | 'known'> | undefined;
-  const row = (...problems: string[]) => ({ added: 0, known: 0, ...counts, problems });
+  let counts: Pick<Row, 'added' | 'known' | 'skipped'> | undefined;
+  const row = (...problems: string[]) => ({ added: 0, known: 0, skipped: 0, ...counts, problems });
   let result: PushResult | undefined;
   for (;;) {
     let problem = 'the attested replica is not the one that took the bundle';
@@ -119,7 +127,7 @@ async function outcomeOf(
       result ??= await send();
       const { outcomes, incarnation } = result;
       const count = (outcome: string): number => outcomes.filter((one) => one === outcome).length;
-      counts ??= { added: count('added'), known: count('known') };
+      counts ??= { added: count('added'), known: count('known'), skipped: count('skipped') };
       const problems = problemsOf(result, items);
       if (problems.length > 0 || (await attested()) === incarnation) return row(...problems);
       result = undefined;
@@ -138,7 +146,7 @@ async function outcomeOf(
 function problemsOf({ outcomes, missing }: PushResult, items: readonly CachedItem[]): string[] {
   const refused = items.flatMap(({ content: { key } }, at) => {
     const outcome = outcomes[at] ?? 'unanswered';
-    return outcome === 'added' || outcome === 'known' ? [] : [`${key} is ${outcome}`];
+    return ['added', 'known', 'skipped'].includes(outcome) ? [] : [`${key} is ${outcome}`];
   });
   return [...refused, ...missing.map((key) => `${key} is missing`)];
 }

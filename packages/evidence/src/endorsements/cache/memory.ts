@@ -15,6 +15,6 @@ export function memoryCache(): LruMap<string, HeldItem> {
 }
 
 /** Size of an entry, with a fixed overhead so that many small items count too. */
-function bytesOf({ item }: HeldItem): number {
+export function bytesOf({ item }: HeldItem): number {
   return item.body.byteLength + item.issuerChain.byteLength + 1024;
 }

@@ -2,6 +2,7 @@
 import { unreachable } from '@witan/core';
 import type { Content } from '../content.ts';
 import { EndorsementsError } from '../errors.ts';
+import { UNSIGNED_BYTES_MAX } from '../limits.ts';
 import { keyOf, type EndorsementRequest } from '../request.ts';
 import { verifyAmdChain, verifyAmdCrl, verifyAmdVcek } from './amd.ts';
 import {
@@ -10,7 +11,7 @@ import {
   verifyIntelRootCrl,
   verifyIntelTcbInfo,
 } from './intel.ts';
-import type { Findings, Trust, VerifiedItem, Version } from './trust.ts';
+import { demand, type Findings, type Trust, type VerifiedItem, type Version } from './trust.ts';
 
 /**
  * Verifies everything about an endorsement but the time. A pure function: no clock, no network.
@@ -24,7 +25,16 @@ export function verifyItem(
   trust: Trust,
 ): VerifiedItem {
   const whole: Content = { ...content, key: keyOf(request) };
-  return { ...whole, request, ...findingsOf(request, whole, trust) };
+  const item = { ...whole, request, ...findingsOf(request, whole, trust) };
+  demand(unsignedBytes(item) <= UNSIGNED_BYTES_MAX, 'size of the unsigned parts');
+  return item;
+}
+
+/** An upper bound on the bytes that anyone could have added without breaking a signature. */
+function unsignedBytes({ parts, body, issuerChain }: VerifiedItem): number {
+  if (parts.kind === 'crl') return issuerChain.byteLength;
+  const signed = parts.kind === 'document' ? parts.document.byteLength : 0;
+  return issuerChain.byteLength + body.byteLength - signed;
 }
 
 /** @throws EndorsementsError ENDORSEMENTS_ROLLBACK when `next` is older than `kept` */
