@@ -10,6 +10,7 @@ import {
   EndorsementInventory,
   EndorsementsError,
   endorsementSettings,
+  type EndorsementStoreOptions,
 } from '../src/index.ts';
 import { createIntelVendor } from '../testing/index.ts';
 import { createBench, DAY_MS, type Bench } from './support/bench.ts';
@@ -20,10 +21,11 @@ beforeEach(async () => {
 }, 60_000);
 afterEach(() => bench.close());
 
-function open(offline = true) {
+function open(offline = true, more: Partial<EndorsementStoreOptions> = {}) {
   const { url } = bench.mirror;
   const store = openGatherer({
-    ...endorsementSettings({ 'endorsements-max-age': '3650' }, {}),
+    ...endorsementSettings({}, {}),
+    ...more,
     offline,
     proxy: 'none',
     clock: { now: () => unixMillis(bench.nowMs) },
@@ -48,41 +50,41 @@ async function fetched(tee: 'snp' | 'tdx') {
 }
 
 it.each([
-  ['snp', true],
-  ['snp', false],
-  ['tdx', true],
-  ['tdx', false],
+  ['snp', 'owner'],
+  ['snp', 'copy'],
+  ['tdx', 'owner'],
+  ['tdx', 'copy'],
 ] as const)(
-  'completes %s evidence offline, also after a restart (source: %s)',
-  async (tee, isSource) => {
+  'completes %s evidence offline, also after a restart (sender: %s)',
+  async (tee, sender) => {
     const [items, first, restarted] = [await fetched(tee), open(), open()];
     expect(await first.missingFor(bare(tee), 0)).not.toEqual([]);
-    expect(await first.add(items, isSource)).toEqual(items.map(() => 'added'));
-    expect(await first.add(items, isSource)).toEqual(items.map(() => 'known'));
-    await restarted.add(first.items(), false);
+    expect(await first.add(items, sender)).toEqual(items.map(() => 'added'));
+    expect(await first.add(items, sender)).toEqual(items.map(() => 'known'));
+    await restarted.add(first.items(), 'copy');
     expect(await restarted.missingFor(bare(tee), 0)).toEqual([]);
     // Only an owner can silence the alert, or postpone a download.
     await first.missingFor(bare(tee), 0);
-    expect(first.freshness()?.fetchedAt === bench.nowMs).toBe(isSource);
+    expect(first.freshness()?.fetchedAt === bench.nowMs).toBe(sender === 'owner');
     expect(restarted.freshness()?.fetchedAt).toBeLessThan(bench.nowMs);
   },
 );
 
-it('uses a CRL until its own expiry, and reports its age', async () => {
+it('completes its own evidence beyond the maximum age, until the CRL expires', async () => {
   const times = { fetchedAt: bench.nowMs, validUntil: bench.nowMs + 100 * DAY_MS };
   bench.mirror.fail('/crl', {
     kind: 'answer',
     body: bench.amd.crl({ nextUpdate: times.validUntil }),
   });
   const [items, store] = [await fetched('snp'), open()];
-  await store.add(items, true);
+  await store.add(items, 'owner');
   bench.nowMs += 99 * DAY_MS;
   expect(await store.missingFor(bare('snp'), 0)).toEqual([]);
   bench.nowMs += 2 * DAY_MS;
   expect(store.freshness()).toBeUndefined();
   expect(await store.missingFor(bare('snp'), 0)).toEqual(['amd-crl/Milan/VCEK']);
   expect(store.freshness()).toEqual(times);
-  expect(await open().add(items, true)).toContain('expired');
+  expect(await open().add(items, 'owner')).toContain('expired');
 });
 
 it('keeps the newer of two CRLs, also if they arrive together', async () => {
@@ -92,14 +94,14 @@ it('keeps the newer of two CRLs, also if they arrive together', async () => {
   const body = bench.amd.crl({ thisUpdate: bench.nowMs });
   bench.mirror.fail('/crl', { kind: 'answer', body });
   const [newer, store] = [await crls(), open()];
-  await Promise.all([store.add(newer, true), store.add(older, true)]);
+  await Promise.all([store.add(newer, 'owner'), store.add(older, 'owner')]);
   bench.nowMs += DAY_MS;
   const replayed = older.map((one) => ({ ...one, fetchedAt: unixMillis(bench.nowMs) }));
-  expect(await store.add(replayed, true)).toEqual(['known']);
+  expect(await store.add(replayed, 'owner')).toEqual(['known']);
   expect(store.items().map(({ content }) => content.body)).toEqual([new Uint8Array(body)]);
 });
 
-it('lets only an owner raise the TCB evaluation data number, until that document expires', async () => {
+it('lets only an owner raise the TCB evaluation data number, until it expires', async () => {
   const standard = await fetched('tdx');
   const { answers } = bench.intel;
   const next = createIntelVendor({
@@ -116,16 +118,30 @@ it('lets only an owner raise the TCB evaluation data number, until that document
   const [early, member, store] = [await fetched('tdx'), open(), open()];
   const number = async () =>
     (await store.keeper.find({ kind: 'intel-qe-identity' }))?.item.version.tcbEvaluationDataNumber;
-  await store.add(standard, true);
-  await member.add(early, true);
-  await store.add(member.items(), false);
+  await store.add(standard, 'owner');
+  await member.add(early, 'owner');
+  await store.add(member.items(), 'copy');
   expect(await number()).toBeLessThan(99);
-  await store.add(early, true);
-  await store.add(standard, true);
+  await store.add(early, 'owner');
+  expect(await store.add(standard, 'owner')).toContain('superseded');
   expect(await number()).toBe(99);
+  // Before it knows its owners, a replica lets anyone correct the first document.
+  const fresh = open();
+  await fresh.add(early, 'stranger');
+  expect(await fresh.add(standard, 'copy')).not.toContain('added');
+  expect(await fresh.add(standard, 'stranger')).toContain('added');
   bench.nowMs += 2 * DAY_MS;
-  await store.add(standard, true);
+  await store.add(standard, 'owner');
   expect(await number()).toBeLessThan(99);
+});
+
+it('waits only once for a silent vendor if it has stored collateral', async () => {
+  const store = open(false, { timer: bench.timer, fetch: () => new Promise(() => undefined) });
+  await store.add(await fetched('tdx'), 'copy');
+  for (const waitMs of [3_000, 0]) {
+    expect(await store.missingFor(bare('tdx'), 3_000)).toEqual([]);
+    expect(bench.timer.waits.splice(0)).toEqual([waitMs, waitMs]);
+  }
 });
 
 it.each(['body', 'issuerChain'] as const)('refuses a document with a padded %s', async (part) => {
@@ -135,7 +151,7 @@ it.each(['body', 'issuerChain'] as const)('refuses a document with a padded %s',
       const bytes = concatBytes(content[part], utf8('\n'.repeat(length)));
       return { content: { ...content, [part]: bytes }, fetchedAt };
     });
-  expect(await open().add([...padded(20_000), ...padded(2)], false)).toEqual(['invalid', 'added']);
+  expect(await open().add([...padded(20_000), ...padded(2)], 'copy')).toEqual(['invalid', 'added']);
 });
 
 it('takes no altered item from a damaged list (I10)', async () => {
@@ -145,7 +161,7 @@ it('takes no altered item from a damaged list (I10)', async () => {
     expect(() => decodeEndorsementList(bytes.subarray(0, at))).toThrow(EndorsementsError);
     const store = open();
     try {
-      await store.add(decodeEndorsementList(bytes.with(at, (bytes[at] ?? 0) ^ 0x81)), true);
+      await store.add(decodeEndorsementList(bytes.with(at, (bytes[at] ?? 0) ^ 0x81)), 'owner');
     } catch (error) {
       if (!(error instanceof EndorsementsError)) throw error;
     }

@@ -294,7 +294,7 @@ describe('endorsements that evidence does not bring', () => {
     await waitUntilServing(cluster);
   }
 
-  it('come from a mirror, then from its cache; without both a replica stays out', async () => {
+  it('come from a mirror, then from its cache, and without both from the data volume', async () => {
     const { cluster } = test.current;
     const [, { slot } = { slot: '' }] = cluster.slots;
     const vendor = await startSimulatedVendor(cluster.layout.tee, [`chip-${slot}`]);
@@ -312,8 +312,8 @@ describe('endorsements that evidence does not bring', () => {
     await serves();
     const before = (await logOf(slot)).length;
     await replace(slot, { WITAN_ENDORSEMENTS: freshPath(), WITAN_ENDORSEMENTS_OFFLINE: 'true' });
-    await cluster.tee.wait(cluster.slot(slot).guestId);
-    expect((await logOf(slot)).slice(before)).toContain('COORDINATOR_EVIDENCE_UNUSABLE');
+    await serves();
+    expect((await logOf(slot)).slice(before)).toContain('stored endorsements read');
   });
 });
 

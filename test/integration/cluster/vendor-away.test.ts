@@ -21,6 +21,7 @@ import {
   type HardwarePlan,
 } from '@witan/tee-sim';
 import { startSimulatedVendor } from '@witan/tee-sim/testing';
+import { skipUnless } from '@witan/testkit/needs';
 
 const BARE: HardwarePlan = {
   tee: 'snp',
@@ -29,6 +30,10 @@ const BARE: HardwarePlan = {
 const SLOTS = ['witan-0', 'witan-1', 'witan-2'];
 const WAIT = { timeout: 120_000, interval: 250 };
 const TEST_MS = 400_000;
+const LONG = {
+  ...skipUnless(process.env['WITAN_LONG_TESTS'] === '1', 'set WITAN_LONG_TESTS=1'),
+  timeout: TEST_MS,
+};
 
 let directory = '';
 let cluster: DevCluster;
@@ -38,6 +43,7 @@ let vendor: Mirror;
 const path = (name: string): string => join(directory, name);
 const witan = (...argv: string[]) => runWitan(argv, { WITAN_CONFIG_HOME: path('config') });
 const logOf = (slot: string): Promise<string> => readFile(cluster.layout.log(slot), 'utf8');
+const trust = () => ['--reference-values', cluster.layout.referenceValues, '--timeout', '120'];
 const push = (bundle: string, endpoints: readonly string[], ...more: string[]) =>
   witan(
     'endorsements',
@@ -45,10 +51,7 @@ const push = (bundle: string, endpoints: readonly string[], ...more: string[]) =
     bundle,
     '--endpoint',
     endpoints.join(),
-    '--reference-values',
-    cluster.layout.referenceValues,
-    '--timeout',
-    '120',
+    ...(more.includes('--timeout') ? [] : trust()),
     ...more,
   );
 
@@ -133,75 +136,63 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-it(
-  'serves a waiting pod at one replica once an owner has pushed to another',
-  async () => {
-    const pod = runInitializer(cluster, {
-      name: 'pod',
-      initdata: await deployment.initdata('orders'),
-      endpoints: cluster.endpoints.slice(2),
-      output: path('pod'),
-      args: ['--timeout', '240'],
-      hardware: BARE,
-    });
-    await expect
-      .poll(() => logOf('witan-2'), WAIT)
-      .toMatch(/VERIFIER_NOT_READY.*SNP_ENDORSEMENT_MISSING/);
-    const [bundle, first] = [await exportFor('pod'), cluster.endpoints.slice(0, 1)];
-    expect((await push(bundle, first)).stdout).toContain('OWNER_SIGNATURE_MISSING');
-    await witan('owner', 'create', '--name', 'eve', '--out', directory);
-    const stranger = await push(bundle, first, '--owner-key', path('eve.key.pem'));
-    expect(stranger.stderr).toContain('CLI_ENDORSEMENTS_NOT_PUSHED');
-    expect(await push(bundle, first, '--owner-key', deployment.ownerKeyFile)).toMatchObject({
-      code: 0,
-    });
-    expect(await pod).toMatchObject({ exit: { exitCode: 0 } });
-    // A member's word does not count as a download.
-    expect(await fetchedAt('witan-2')).toBeLessThan(await fetchedAt('witan-0'));
-  },
-  TEST_MS,
-);
+it('serves a waiting pod at one replica once an owner has pushed to another', LONG, async () => {
+  const pod = runInitializer(cluster, {
+    name: 'pod',
+    initdata: await deployment.initdata('orders'),
+    endpoints: cluster.endpoints.slice(2),
+    output: path('pod'),
+    args: ['--timeout', '240'],
+    hardware: BARE,
+  });
+  await expect
+    .poll(() => logOf('witan-2'), WAIT)
+    .toMatch(/VERIFIER_NOT_READY.*SNP_ENDORSEMENT_MISSING/);
+  const [bundle, first] = [await exportFor('pod'), cluster.endpoints.slice(0, 1)];
+  expect((await push(bundle, first)).stdout).toContain('OWNER_SIGNATURE_MISSING');
+  await witan('owner', 'create', '--name', 'eve', '--out', directory);
+  const stranger = await push(bundle, first, '--owner-key', path('eve.key.pem'));
+  expect(stranger.stderr).toContain('CLI_ENDORSEMENTS_NOT_PUSHED');
+  expect(await push(bundle, first, '--owner-key', deployment.ownerKeyFile)).toMatchObject({
+    code: 0,
+  });
+  expect(await pod).toMatchObject({ exit: { exitCode: 0 } });
+  // A member's word does not count as a download.
+  expect(await fetchedAt('witan-2')).toBeLessThan(await fetchedAt('witan-0'));
+});
 
-it('reports no success for a replica that fails attestation', async () => {
+it('reports no success for a replica that fails attestation', LONG, async () => {
   const values = await readFile(cluster.layout.referenceValues, 'utf8');
-  await writeFile(path('other.json'), values.replaceAll(/[0-9a-f]{96}/g, 'ab'.repeat(48)));
-  const more = ['--reference-values', path('other.json'), '--timeout', '3'];
+  await writeFile(path('other.json'), values.replace(/[0-9a-f]{96}/, 'ab'.repeat(48)));
+  const more = ['--reference-values', path('other.json'), '--timeout', '5'];
   const key = ['--owner-key', deployment.ownerKeyFile];
   const result = await push(path('pod.json'), cluster.endpoints.slice(0, 1), ...key, ...more);
-  expect(result.stdout).toContain('CLIENT_COORDINATOR_REFUSED');
+  expect(result.stdout, result.stderr).toContain('CLIENT_COORDINATOR_REFUSED');
   expect(result.code).toBe(1);
 });
 
-it(
-  'replaces a damaged file from the other replicas',
-  async () => {
-    await cluster.killSlot('witan-1');
-    await writeFile(path('witan-1/endorsements.bin'), 'damaged');
-    await start('witan-1');
-    await waitUntilServing(cluster, WAIT.timeout);
-    expect(await logOf('witan-1')).toContain('stored endorsements are unreadable');
-  },
-  TEST_MS,
-);
+it('replaces a damaged file from the other replicas', LONG, async () => {
+  await cluster.killSlot('witan-1');
+  await writeFile(path('witan-1/endorsements.bin'), 'damaged');
+  await start('witan-1');
+  await waitUntilServing(cluster, WAIT.timeout);
+  expect(await logOf('witan-1')).toContain('stored endorsements are unreadable');
+});
 
-it(
-  'starts alone from a block device, and from a directory',
-  async () => {
-    const pushedAt = await fetchedAt('witan-0');
-    for (const slot of SLOTS) await cluster.killSlot(slot);
-    for (const slot of ['witan-0', 'witan-2']) {
-      await start(slot);
-      const statuses = await waitForStatuses(
-        cluster,
-        'a status',
-        (all) => all.length > 0,
-        WAIT.timeout,
-      );
-      expect(statuses).toMatchObject([{ slot }]);
-      // Nor does the volume's.
-      expect(await fetchedAt(slot)).toBeLessThan(pushedAt);
-      await cluster.killSlot(slot);
-    }
-  },
-  TEST_MS,
-);
+it('starts alone from a block device, and from a directory', LONG, async () => {
+  const pushedAt = await fetchedAt('witan-0');
+  for (const slot of SLOTS) await cluster.killSlot(slot);
+  for (const slot of ['witan-0', 'witan-2']) {
+    await start(slot);
+    const statuses = await waitForStatuses(
+      cluster,
+      'a status',
+      (all) => all.length > 0,
+      WAIT.timeout,
+    );
+    expect(statuses).toMatchObject([{ slot }]);
+    // Nor does the volume's.
+    expect(await fetchedAt(slot)).toBeLessThan(pushedAt);
+    await cluster.killSlot(slot);
+  }
+});

@@ -41,7 +41,7 @@ export class EndorsementFile {
       if (!(await fs.list(this.#directory)).includes(NAME)) return;
       const bytes = await fs.read(join(this.#directory, NAME), BYTES_MAX);
       const items = decodeEndorsementList(bytes ?? new Uint8Array(), ITEMS_MAX);
-      const outcomes = await this.#inventory.add(items, false);
+      const outcomes = await this.#inventory.add(items, 'copy');
       const found = outcomes.filter((one) => one === 'added' || one === 'known').length;
       this.#log.info('stored endorsements read', { expected: items.length, found });
       this.#saved = new Set(this.#inventory.items().map(({ stamp }) => stamp));

@@ -80,15 +80,15 @@ export class KeptEndorsements {
     return this.inventory.missingFor(this.#own, patienceMs);
   }
 
-  /** Takes from a stranger only what this replica's own evidence lacks. */
-  async addMissing(items: readonly CachedItem[]): Promise<AddOutcome[]> {
+  /** Takes from a stranger only what this replica's own evidence needs. */
+  async addOwn(items: readonly CachedItem[]): Promise<AddOutcome[]> {
     const outcomes: AddOutcome[] = [];
-    let missing = await this.missing(0);
+    let needed = await this.inventory.partsFor(this.#own, 0);
     for (const one of items) {
-      if (missing.includes(one.content.key)) {
-        outcomes.push(...(await this.inventory.add([one], false)));
+      if (needed.some(({ key }) => key === one.content.key)) {
+        outcomes.push(...(await this.inventory.add([one], 'stranger')));
         // The key of a chip's certificate is known only once its issuers are.
-        missing = await this.missing(0);
+        needed = await this.inventory.partsFor(this.#own, 0);
       } else outcomes.push('skipped');
     }
     return outcomes;

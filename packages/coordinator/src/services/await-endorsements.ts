@@ -77,7 +77,7 @@ export async function awaitEndorsements(
     while (missing.length > 0 && performance.now() < untilMs) {
       const keys = [...missing];
       const lists = await Promise.all(others.map(([, address]) => ask(address, identity, keys)));
-      await kept.addMissing(lists.flat());
+      await kept.addOwn(lists.flat());
       await sleep(ROUND_MS);
       missing = await kept.missing(0);
     }

@@ -42,8 +42,8 @@ export function endorsementService(
       const items = acceptable(() => decodeEndorsementList(request.items));
       const isStranger = !isMember && manifest === undefined;
       const outcomes = await (isStranger
-        ? kept.addMissing(items)
-        : kept.inventory.add(items, !isMember));
+        ? kept.addOwn(items)
+        : kept.inventory.add(items, isMember ? 'copy' : 'owner'));
       return { outcomes, missing: isMember ? [] : [...(await kept.missing(0))] };
     },
 

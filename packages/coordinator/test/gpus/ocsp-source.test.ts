@@ -42,6 +42,6 @@ it('fetches OCSP responses, keeps the one that verifies, and passes it on', asyn
   });
   assert(endorsements.store !== undefined && member.store !== undefined, 'both have a store');
   const items = new EndorsementInventory(endorsements.store).items();
-  await new EndorsementInventory(member.store).add(items, false);
+  await new EndorsementInventory(member.store).add(items, 'copy');
   expect(await member.source?.ocspResponses?.(chains)).toHaveLength(1);
 });

@@ -93,6 +93,7 @@ export interface AcquireOptions {
   /** How long to wait for a download. */
   readonly patienceMs: number;
   readonly caller?: string | undefined;
+  readonly isOwn?: boolean | undefined;
 }
 
 /** State of a cached endorsement at a time. */
@@ -116,6 +117,8 @@ export class Acquirer {
   readonly #flights: Map<string, Promise<VerifiedItem>> = new Map();
   /** The callers of the pending downloads of chips' certificates, by key. */
   readonly #callers: Map<string, string> = new Map();
+  /** Downloads that a caller has waited for in vain. */
+  readonly #overdue: WeakSet<Promise<VerifiedItem>> = new WeakSet();
   readonly #failures = new LruMap<string, PastFailure>(FAILURES_MAX);
   readonly #closing: AbortController = new AbortController();
 
@@ -125,26 +128,31 @@ export class Acquirer {
 
   /** Gets an endorsement. Never throws for network or disk failures. */
   async get(request: EndorsementRequest, options: AcquireOptions): Promise<Acquired> {
-    const { issuerChain = NO_CHAIN, patienceMs, caller } = options;
+    const { issuerChain = NO_CHAIN, patienceMs, caller, isOwn } = options;
     const { keeper, offline } = this.#context;
     let held = await keeper.find(request);
     if (held !== undefined && this.#stateOf(held) !== 'current') {
       held = await keeper.findNewest(request);
     }
-    const state = held === undefined ? 'none' : this.#stateOf(held);
+    const state = held === undefined ? 'none' : this.#stateOf(held, isOwn);
     if (held !== undefined && (state === 'current' || state === 'due')) {
       if (state === 'due') this.refresh(request, issuerChain);
       return { kind: 'found', item: held.item, source: 'cache', problem: undefined };
     }
+    const lent = keeper.findLent(request, held);
+    const canLend = lent !== undefined && ['current', 'due'].includes(this.#stateOf(lent, isOwn));
     try {
       if (offline) throw offlineProblem(state, held);
       if (request.kind === 'amd-vcek' && caller !== undefined) this.#admit(keyOf(request), caller);
-      const item = await this.#withRetries(this.#fly(request, issuerChain), patienceMs);
+      const flight = this.#fly(request, issuerChain);
+      // A service that drops packets must not delay every handshake.
+      const isAway = this.#overdue.has(flight) || this.#failures.peek(keyOf(request)) !== undefined;
+      const skipsWait = canLend && isAway && Number.isFinite(patienceMs);
+      const item = await this.#withRetries(flight, skipsWait ? 0 : patienceMs);
       return { kind: 'found', item, source: 'network', problem: undefined };
     } catch (error) {
       if (!(error instanceof EndorsementsError)) throw error;
-      const lent = keeper.findLent(request, held);
-      if (lent !== undefined && ['current', 'due'].includes(this.#stateOf(lent))) {
+      if (canLend) {
         const problem = offline ? undefined : error;
         return { kind: 'found', item: lent.item, source: 'cache', problem };
       }
@@ -175,8 +183,9 @@ export class Acquirer {
     this.#closing.abort();
   }
 
-  #stateOf(held: HeldItem): ItemState {
-    return stateOf(held, this.#context.clock.now(), this.#context.ages);
+  #stateOf(held: HeldItem, isOwn: boolean = false): ItemState {
+    const { clock, ages } = this.#context;
+    return stateOf(held, clock.now(), isOwn ? { ...ages, maximumAgeMs: Infinity } : ages);
   }
 
   /** @throws EndorsementsError ENDORSEMENTS_TIMEOUT; the download continues */
@@ -184,6 +193,7 @@ export class Acquirer {
     if (!Number.isFinite(patienceMs)) return flight;
     const landed = new AbortController();
     const late = this.#context.timer.wait(patienceMs, landed.signal).then(() => {
+      if (patienceMs > 0) this.#overdue.add(flight);
       const fields = { patienceMs };
       throw new EndorsementsError('ENDORSEMENTS_TIMEOUT', { fields });
     });

@@ -102,15 +102,16 @@ export class EndorsementCache {
    * Stores a document supplied by a peer, as a fallback for other peers while the configured source
    * is unavailable. The first one stays until it expires or a newer one with its number arrives.
    *
+   * @param replaces also replace a document with another number
    * @returns false if a newer one with the same number is known and must be used instead
    */
-  lend(item: VerifiedItem, now: UnixMillis): boolean {
+  lend(item: VerifiedItem, now: UnixMillis, replaces: boolean = false): boolean {
     const lent = this.#lent.get(item.key)?.item;
     const isSameSeries =
       lent?.rootFingerprint === item.rootFingerprint &&
       lent.version.tcbEvaluationDataNumber === item.version.tcbEvaluationDataNumber;
     if (isSameSeries && isOlder(item.version, lent.version)) return false;
-    if (lent === undefined || isSameSeries || lent.notAfter < now) {
+    if (lent === undefined || isSameSeries || replaces || lent.notAfter < now) {
       this.#lent.set(item.key, { item, fetchedAt: item.version.issuedAt ?? now });
     }
     return true;

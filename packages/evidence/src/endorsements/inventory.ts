@@ -5,6 +5,7 @@ import type { UnixMillis } from '@witan/core';
 import type { CachedItem } from './cache/disk.ts';
 import { bytesOf, type HeldItem } from './cache/memory.ts';
 import { EndorsementsError } from './errors.ts';
+import type { GatheredPart } from './gather/choose.ts';
 import { parseKey } from './keys.ts';
 import { MEMORY_BYTES_MAX } from './limits.ts';
 import { hardwareEvidence } from './source.ts';
@@ -16,8 +17,18 @@ const DAY_MS = 86_400_000;
 /** A manifest can accept an OCSP response for this long, although it expires after a day. */
 const OCSP_KEPT_MS = 30 * DAY_MS;
 
-/** `known`: the store has this item or a newer one. `skipped`: only an owner may add it. */
-export type AddOutcome = 'added' | 'known' | 'skipped' | 'expired' | 'invalid';
+/**
+ * `known`: the store has this item or a newer one. `skipped`: only an owner may add it.
+ * `superseded`: the store's item expires sooner, but has a higher TCB evaluation data number.
+ */
+export type AddOutcome = 'added' | 'known' | 'skipped' | 'superseded' | 'expired' | 'invalid';
+
+/**
+ * Only an owner, like the configured source, decides the time of the last fetch and Intel's current
+ * TCB evaluation data number. A `copy` is from a volume or a member, which hosts influence (I4). A
+ * `stranger` may be an owner whom the replica does not know yet, and can replace a lent document.
+ */
+export type Sender = 'owner' | 'copy' | 'stranger';
 
 /** An item of a store. */
 export interface InventoryItem extends CachedItem {
@@ -43,29 +54,19 @@ export class EndorsementInventory {
       .inMemory()
       .filter(({ item }) => (keys?.has(item.key) ?? true) && !isOver(item, now))
       .toSorted((a, b) => rank(b) - rank(a))
-      .map(({ item, fetchedAt }) => {
-        const { key, notAfter, version } = item;
-        const stamp = [key, notAfter, version.tcbEvaluationDataNumber, version.issuedAt].join();
-        return { content: item, fetchedAt, stamp };
-      });
+      .map(({ item, fetchedAt }) => ({ content: item, fetchedAt, stamp: stampOf(item) }));
   }
 
-  /**
-   * Verifies items, and keeps those that are newer than the store's. Never throws for an item.
-   *
-   * @param isSource true only for an owner, who like the configured source decides the time of the
-   *   last fetch and Intel's current TCB evaluation data number. Hosts control volumes and mirrors,
-   *   and through them what a member sends (I4).
-   */
-  async add(items: readonly CachedItem[], isSource: boolean): Promise<AddOutcome[]> {
+  /** Verifies items, and keeps those that are newer than the store's. Never throws for an item. */
+  async add(items: readonly CachedItem[], sender: Sender): Promise<AddOutcome[]> {
     const outcomes: AddOutcome[] = [];
     // Others may fill only half of the memory, so that they evict nothing.
     const held = this.#store.context.keeper.inMemory();
     const isFull =
-      !isSource && held.reduce((sum, one) => sum + bytesOf(one), 0) > MEMORY_BYTES_MAX / 2;
+      sender !== 'owner' && held.reduce((sum, one) => sum + bytesOf(one), 0) > MEMORY_BYTES_MAX / 2;
     for (const one of items) {
       try {
-        outcomes.push(await this.#add(one, isSource, isFull));
+        outcomes.push(await this.#add(one, sender, isFull));
       } catch (error) {
         if (!(error instanceof EndorsementsError)) throw error;
         outcomes.push(error.code === 'ENDORSEMENTS_ROLLBACK' ? 'known' : 'invalid');
@@ -76,11 +77,16 @@ export class EndorsementInventory {
     return outcomes;
   }
 
-  /** The keys of the missing or expired items for evidence. Also starts due downloads. */
+  /** The items that the program's own evidence needs. Also starts due downloads. */
+  async partsFor(evidence: Evidence, patienceMs: number): Promise<readonly GatheredPart[]> {
+    const options = { patienceMs, isOwn: true };
+    return (await this.#store.gatherer.endorsementsFor(hardwareEvidence(evidence), options)).parts;
+  }
+
+  /** The keys of those that are missing or expired. */
   async missingFor(evidence: Evidence, patienceMs: number): Promise<readonly string[]> {
-    const { gatherer, context } = this.#store;
-    const { parts } = await gatherer.endorsementsFor(hardwareEvidence(evidence), { patienceMs });
-    const now = context.clock.now();
+    const parts = await this.partsFor(evidence, patienceMs);
+    const now = this.#store.context.clock.now();
     return parts
       .filter(({ key, validUntil = 0 }) => validUntil < now && parseKey(key) !== undefined)
       .map(({ key }) => key);
@@ -93,11 +99,16 @@ export class EndorsementInventory {
     const used = context.keeper
       .inMemory()
       .filter(
-        ({ item }) => item.version.issuedAt !== undefined && (usedAt.peek(item.key) ?? 0) > since,
+        ({ item }) =>
+          item.version.issuedAt !== undefined &&
+          !isPerDevice(item) &&
+          (usedAt.peek(item.key) ?? 0) > since,
       );
     if (used.length === 0) return undefined;
-    // A key can have a second item, from a peer.
-    const byKey = [...Map.groupBy(used, ({ item }) => item.key).values()];
+    // A key can have a second item, from a peer, which is used only if it is not older.
+    const byKey = [...Map.groupBy(used, ({ item }) => item.key).values()].map((all) =>
+      all.filter(({ item }) => !isOlder(item.version, (all[0]?.item ?? item).version)),
+    );
     const earliest = (time: (held: HeldItem) => number): number =>
       Math.min(...byKey.map((all) => Math.max(...all.map(time))));
     return {
@@ -108,7 +119,7 @@ export class EndorsementInventory {
 
   async #add(
     { content, fetchedAt: claimed }: CachedItem,
-    isSource: boolean,
+    sender: Sender,
     isFull: boolean,
   ): Promise<AddOutcome> {
     const { keeper, trust, clock } = this.#store.context;
@@ -118,16 +129,23 @@ export class EndorsementInventory {
     const now = clock.now();
     if (now < item.notBefore || isOver(item, now)) return 'expired';
     const issuedAt = item.version.issuedAt ?? item.notBefore;
-    const held = { item, fetchedAt: isSource ? (Math.min(claimed, now) as UnixMillis) : issuedAt };
-    if (!isSource && item.version.tcbEvaluationDataNumber !== undefined) {
+    const held = {
+      item,
+      fetchedAt: sender === 'owner' ? (Math.min(claimed, now) as UnixMillis) : issuedAt,
+    };
+    if (sender !== 'owner' && item.version.tcbEvaluationDataNumber !== undefined) {
       const before = keeper.findLent(request, undefined);
-      keeper.lend(item, now);
+      keeper.lend(item, now, sender === 'stranger');
       const after = keeper.findLent(request, undefined);
-      return after?.fetchedAt === before?.fetchedAt ? 'known' : 'added';
+      return before && after && stampOf(before.item) === stampOf(after.item) ? 'known' : 'added';
     }
     const known = await keeper.find(request);
     if (known === undefined && isFull && isPerDevice(item)) return 'skipped';
     if (known !== undefined && !supersedes(held, known)) return 'known';
+    if (known && known.item.notAfter >= now && isOlder(item.version, known.item.version)) {
+      return item.notAfter > known.item.notAfter ? 'superseded' : 'known';
+    }
+    if (sender === 'owner' && isPerDevice(item)) this.#store.usedAt.set(item.key, now);
     await keeper.keep(item, held.fetchedAt, now);
     return 'added';
   }
@@ -138,6 +156,10 @@ function supersedes(next: HeldItem, known: HeldItem): boolean {
   if (next.item.notAfter > known.item.notAfter) return true;
   if (next.item.version.issuedAt === undefined) return false;
   return isOlder(known.item.version, next.item.version) || next.fetchedAt > known.fetchedAt;
+}
+
+function stampOf({ key, notAfter, version }: VerifiedItem): string {
+  return [key, notAfter, version.tcbEvaluationDataNumber, version.issuedAt].join();
 }
 
 function isOver({ request, notAfter }: VerifiedItem, now: UnixMillis): boolean {

@@ -68,11 +68,13 @@ export function openEndorsements(options: ProgramOptions): ProgramEndorsements {
     },
     options.ocsp,
   );
-  const source = endorsementSource(store.gatherer, { patienceMs: HANDSHAKE_DOWNLOAD_TIMEOUT_MS });
+  const patienceMs = HANDSHAKE_DOWNLOAD_TIMEOUT_MS;
+  const source = endorsementSource(store.gatherer, { patienceMs });
+  const own = endorsementSource(store.gatherer, { patienceMs, isOwn: true });
   return {
     source,
     store,
-    provider: isPassive ? asItIs : (provider) => endorsedProvider(provider, source),
+    provider: isPassive ? asItIs : (provider) => endorsedProvider(provider, own),
     close: () => {
       store.gatherer.close();
     },

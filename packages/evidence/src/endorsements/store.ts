@@ -80,6 +80,8 @@ export interface GatherOptions {
   readonly patienceMs?: number;
   /** The unverified sender of the evidence, which gets only a share of the downloads. */
   readonly caller?: string | undefined;
+  /** The program's own evidence has no maximum age: its peers judge it. */
+  readonly isOwn?: boolean;
 }
 
 /** Endorsements for evidence. This is all that a TEE program uses. */
@@ -113,7 +115,7 @@ export interface EndorsementGatherer {
 }
 
 const OCSP_PACE: RateLimiterOptions = { burst: 32, intervalMs: 200 };
-const USED_KEYS_MAX = 1024;
+const USED_KEYS_MAX = 4096;
 const DAY_MS: number = 24 * 60 * 60 * 1000;
 const FAILURE_DELAY_MS_MAX: number = 10 * 60 * 1000;
 
@@ -122,7 +124,7 @@ export interface OpenedGatherer {
   readonly gatherer: EndorsementGatherer;
   readonly context: GatherContext;
   readonly ages: AgeOptions;
-  /** When a report or quote last needed an endorsement, by its key. */
+  /** When evidence last needed an endorsement, by its key. */
   readonly usedAt: LruMap<string, number>;
 }
 
@@ -170,11 +172,9 @@ export function openGatherer(
   const gatherer: EndorsementGatherer = {
     endorsementsFor: gathering(patient, usedAt),
     ocspResponsesFor: (chains, { patienceMs = Number.POSITIVE_INFINITY } = {}) =>
-      ocsp?.gather(
-        chains,
-        { ...patient, patienceMs },
-        options.baseUrls?.nvidiaOcsp !== undefined,
-      ) ?? Promise.resolve(gathered([], [])),
+      ocsp
+        ?.gather(chains, { ...patient, patienceMs }, options.baseUrls?.nvidiaOcsp !== undefined)
+        .then((found) => noteUse(found, usedAt, clock)) ?? Promise.resolve(gathered([], [])),
     idle: () => acquirer.idle(),
     close: () => {
       acquirer.close();
@@ -188,16 +188,24 @@ function gathering(
   patient: GatherContext,
   usedAt: OpenedGatherer['usedAt'],
 ): (evidence: SnpEvidence | TdxEvidence, options?: GatherOptions) => Promise<Gathered<object>> {
-  return async (evidence, { patienceMs = Number.POSITIVE_INFINITY, caller } = {}) => {
-    const context: GatherContext = { ...patient, patienceMs, caller };
+  return async (evidence, { patienceMs = Number.POSITIVE_INFINITY, ...rest } = {}) => {
+    const context: GatherContext = { ...patient, patienceMs, ...rest };
     const found = await (evidence.kind === 'snp'
       ? gatherSnp(evidence, context)
       : gatherTdx(evidence, context));
-    for (const { key, source } of found.parts) {
-      if (source !== 'missing') usedAt.set(key, context.clock.now());
-    }
-    return found;
+    return noteUse(found, usedAt, context.clock);
   };
+}
+
+function noteUse<Found extends Gathered<object>>(
+  found: Found,
+  usedAt: OpenedGatherer['usedAt'],
+  clock: Clock,
+): Found {
+  for (const { key, source } of found.parts) {
+    if (source !== 'missing') usedAt.set(key, clock.now());
+  }
+  return found;
 }
 
 function agesOf(options: EndorsementStoreOptions): AgeOptions {

@@ -40,6 +40,7 @@ export interface GatherContext {
   /** How long to wait for downloads, in milliseconds. */
   readonly patienceMs: number;
   readonly caller?: string | undefined;
+  readonly isOwn?: boolean | undefined;
   readonly keeper: EndorsementCache;
   readonly trust: Trust;
   readonly clock: Clock;
@@ -73,8 +74,8 @@ export async function choose(
   const hinted = hint === undefined ? undefined : verifiedHint(request, hint, context);
   const newest = hinted !== undefined && (await isNewest(hinted, issuerChain, context));
   if (newest) return chosen(key, 'evidence', hinted, undefined);
-  const { patienceMs, caller } = context;
-  const acquired = await context.acquirer.get(request, { issuerChain, patienceMs, caller });
+  const { patienceMs, caller, isOwn } = context;
+  const acquired = await context.acquirer.get(request, { issuerChain, patienceMs, caller, isOwn });
   if (acquired.kind === 'missing') {
     return { ...missing(key, acquired.problem), superseded: hinted !== undefined };
   }

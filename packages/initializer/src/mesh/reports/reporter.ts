@@ -12,8 +12,8 @@ const REPEAT_AFTER_MS = 10_000;
 /** After this time, a denial counts as new, so that owners see which ones continue. */
 const DENIAL_LIFETIME_MS = 600_000;
 const BACKOFF = { minMs: 2 * TICK_MS, maxMs: 300_000 };
-/** Half of a pod's default grace period, and enough for a handshake on any platform. */
-const CLOSE_MS = 15_000;
+/** A third of a pod's default grace period. The pod's connection is usually open. */
+const CLOSE_MS = 10_000;
 const LIMITS = { carried: CARRIED_CALLS_MAX, denied: DENIED_CALLS_MAX, status: Infinity };
 
 /** The reporter's access to the Coordinators. */

@@ -47,7 +47,7 @@ export declare const AddEndorsementsRequestSchema: GenMessage<AddEndorsementsReq
  */
 export declare type AddEndorsementsResponse = Message<"witan.user.v1.AddEndorsementsResponse"> & {
   /**
-   * For each item: "added", "known", "skipped", "expired" or "invalid".
+   * For each item: "added", "known", "skipped", "superseded", "expired" or "invalid".
    *
    * @generated from field: repeated string outcomes = 1;
    */
@@ -115,7 +115,7 @@ export declare const GetEndorsementsResponseSchema: GenMessage<GetEndorsementsRe
 export declare const EndorsementService: GenService<{
   /**
    * Adds items. A replica that has a manifest takes them only from owners and members.
-   * Any other takes only those that its own evidence lacks, from anyone.
+   * Any other takes only those that its own evidence needs, from anyone.
    *
    * @generated from rpc witan.user.v1.EndorsementService.AddEndorsements
    */
