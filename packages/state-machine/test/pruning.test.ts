@@ -3,7 +3,13 @@ import { concatBytes, generation } from '@witan/core';
 import { applicationState, prunedUpTo, removalKey, transitionAt } from '@witan/manifest';
 import { bytesOf, draftManifest, edited, testKey, type Edits } from '@witan/manifest/testing';
 import { describe, expect, it } from 'vitest';
-import { LAST_APPROVED_BYTES_MAX, REMOVALS, retainedManifest, StateMachine } from '../src/index.ts';
+import {
+  LAST_APPROVED_BYTES_MAX,
+  REMOVALS,
+  retainedManifest,
+  StateMachine,
+  usageOf,
+} from '../src/index.ts';
 import { LAST_APPROVED } from '../src/state/tables/last-approved.ts';
 import { RemovalTable } from '../src/state/tables/removal-table.ts';
 import { useVersion } from '../testing/approvals.ts';
@@ -116,6 +122,8 @@ describe('the last manifest that an owner has approved', () => {
     const manifest = bytesOf(edited(draftManifest(signers), { updateThreshold: 1 }));
     for (const signer of signers) setAs(signer, state, concatBytes(manifest, spaces));
     expect(kept(state)).toEqual([3, 2]);
+    const usage = usageOf(state).find(({ name }) => name === 'last_approved_bytes');
+    expect(usage?.used).toBe(2 * (manifest.byteLength + spaces.byteLength));
   });
 });
 

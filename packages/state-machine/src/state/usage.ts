@@ -1,4 +1,5 @@
 /** How much of each limit the replicated state uses. See docs/operate/limits.md. */
+import { byteLengthOf } from '@witan/core';
 import {
   APPLICATIONS_MAX,
   IMPORTED_BYTES_MAX,
@@ -11,6 +12,7 @@ import {
 import * as limits from '../limits.ts';
 import { isCrowded } from './certificates/records.ts';
 import { transitKeyUsage } from './commands/transit-keys.ts';
+import { LAST_APPROVED } from './tables/last-approved.ts';
 import type { StateView } from './view.ts';
 
 /** A limit at which requests are refused. */
@@ -31,8 +33,10 @@ export function usageOf(view: StateView): readonly Usage[] {
   const [deleted, erased] = prunes
     ? [secrets.table.deleted.size, view.volumes.erased.size]
     : [0, 0];
+  const approved = (view.sections.get(LAST_APPROVED) ?? []).map((one) => one.manifest);
   const rows: Record<string, readonly [used: number, limit: number]> = {
     manifest_bytes: [manifest?.bytes.byteLength ?? 0, MANIFEST_BYTES_MAX],
+    last_approved_bytes: [byteLengthOf(approved), limits.LAST_APPROVED_BYTES_MAX],
     applications: [manifest?.applications.size ?? 0, APPLICATIONS_MAX],
     recoveries: [view.recoveries.length, RECOVERIES_MAX],
     workloads: [manifest?.workloads.size ?? 0, WORKLOADS_MAX],

@@ -10,6 +10,7 @@ const REMOVE = 'remove applications, also uninstalled ones, with witan applicati
 const SCALE = 'add replicas, or raise their memory limit';
 const WAYS_OUT: ReadonlyMap<string, string> = new Map([
   ['manifest_bytes', `retire old pods with witan application retire, or ${REMOVE}`],
+  ['last_approved_bytes', 'remove unused owners, or have several owners approve the same update'],
   ['applications', REMOVE],
   ['workloads', REMOVE],
   ['revision_bytes', REMOVE],
