@@ -14,8 +14,10 @@ function downloads() {
   return { world, rounds: new BackupRounds(take, () => world.nowMs) };
 }
 
-function rest(reader: ReturnType<BackupRounds['read']>): Promise<unknown[]> {
-  return Array.fromAsync(reader, ({ chunk }) => chunk[0]);
+async function rest(reader: ReturnType<BackupRounds['read']>): Promise<unknown[]> {
+  const firstBytes: unknown[] = [];
+  for await (const { chunk } of reader) firstBytes.push(chunk[0]);
+  return firstBytes;
 }
 
 it('lets a reader finish, and gives all who waited one newer snapshot (I5, I10)', async () => {
