@@ -27,7 +27,7 @@ export interface AdmissionOptions {
   readonly slots: () => readonly SlotName[];
   /** Whether a manifest is active. Until then, all measured slot lists must agree. */
   readonly hasManifest: () => boolean;
-  readonly admitsBeforeManifest: boolean;
+  readonly admitsBeforeManifest?: boolean;
   /** Members as applied here. */
   readonly members: () => readonly PeerIdentity[];
   /** Returns the reason why a change would violate I2, or undefined if it is allowed. */
@@ -97,7 +97,7 @@ export class Admission {
     if (misfit !== undefined) return this.#refuse(misfit, request.self, from);
     const self = request.self;
     const { hasManifest, admitsBeforeManifest } = this.#options;
-    if (!hasManifest() && !admitsBeforeManifest) return this.#beforeManifest(self);
+    if (!hasManifest() && admitsBeforeManifest !== true) return this.#beforeManifest(self);
     if (this.#options.members().some((peer) => peer.incarnation === self.incarnation)) {
       return { kind: 'admitted' };
     }
