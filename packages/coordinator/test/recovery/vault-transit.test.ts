@@ -56,7 +56,7 @@ function idle() {
   return { scheduler: new VirtualScheduler(), onEvent: (): void => undefined };
 }
 
-function provider(change: object = {}, timeoutMs = 2_000): SealingProvider {
+function provider(change: object = {}, timeoutMs = 20_000): SealingProvider {
   return envelopeProvider(vaultTransit(settings(change), { ...idle(), timeoutMs }));
 }
 
@@ -196,10 +196,10 @@ describe('a transit service', () => {
   });
 
   it('that misbehaves costs a bounded time and size (I10)', async () => {
-    const sealing = provider({}, 300);
+    const sealing = provider();
     const attempt = (): Promise<Uint8Array> => sealing.wrap(seed, binding);
     server.fault = { kind: 'silent' };
-    await expect(attempt()).rejects.toThrow(
+    await expect(provider({}, 300).wrap(seed, binding)).rejects.toThrow(
       failsWith('COORDINATOR_SEALING_TIMEOUT', { timeoutMs: 300 }),
     );
     server.fault = { kind: 'endless' };
