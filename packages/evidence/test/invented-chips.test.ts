@@ -37,3 +37,21 @@ it('leaves downloads for other callers, and for the program itself', async () =>
   await store.idle();
   expect(await requestsFor('a')).toBe(1);
 }, 60_000);
+
+it('names what an offline store lacks, once, and at a limited rate', async () => {
+  const bench = await createBench();
+  onTestFinished(() => bench.close());
+  await bench.store().endorsementsFor(bench.amd.evidence());
+  let nowMs = 0;
+  const timer = { nowMs: () => nowMs, wait: () => Promise.resolve() };
+  const source = endorsementSource(bench.store({ offline: true, timer }), { patienceMs: 0 });
+  const reportedFor = async (...chips: number[]): Promise<string[]> => {
+    bench.events.length = 0;
+    for (const chip of chips)
+      await source.complete(bench.amd.evidence({ chipId: new Uint8Array(64).fill(chip) }), 'a');
+    return bench.events.flatMap((one) => (one.kind === 'fetch-failed' ? [one.key] : []));
+  };
+  expect(await reportedFor(0xaa, 0xbb)).toEqual([expect.stringContaining('aa'.repeat(64))]);
+  nowMs += 1000;
+  expect(await reportedFor(0xaa, 0xbb)).toEqual([expect.stringContaining('bb'.repeat(64))]);
+}, 60_000);

@@ -44,7 +44,8 @@ const PLACEMENT_FIELDS = ['nodeSelector', 'tolerations', 'imagePullSecrets'] as 
 const POD_FIELDS = [
   '{.metadata.name}',
   '{.spec.runtimeClassName}',
-  `{.status.containerStatuses[?(@.name=="coordinator")].started}`,
+  // Not `started`: a replica that waits for endorsements has not passed its startup probe.
+  `{.status.containerStatuses[?(@.name=="coordinator")].state.running.startedAt}`,
   `{.spec.containers[?(@.name=="coordinator")].image}`,
   ...PLACEMENT_FIELDS.map((field) => `{.spec.${field}}`),
 ].join('|');
@@ -248,7 +249,7 @@ export class KubernetesPods {
 
   #endpointOf(line: string, { namespace, name }: Installed): string {
     const [pod = '', runtime = '', started = '', image = '', ...rest] = line.split('|');
-    const mayNeedForwarder = started === 'true' && !['', SIMULATED_RUNTIME].includes(runtime);
+    const mayNeedForwarder = started !== '' && !['', SIMULATED_RUNTIME].includes(runtime);
     const { kubeContext } = this;
     const placement = placementIn(rest);
     const found = { namespace, name, pod, kubeContext, mayNeedForwarder, image, placement };

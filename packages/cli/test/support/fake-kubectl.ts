@@ -44,7 +44,10 @@ if (fails) {
   });
   console.log(JSON.stringify({ items }));
 } else if (argv[0] === 'get') {
-  const fields = '|' + runtime + '|true|witan/coordinator@sha256:1|' + (state.placement ?? '||');
+  // The container runs, but has not passed its startup probe.
+  const since = line.includes('running.startedAt') ? '2026-01-01T00:00:00Z' : 'false';
+  const image = 'witan/coordinator@sha256:1';
+  const fields = ['', runtime, since, image, state.placement ?? '||'].join('|');
   const more = line.includes('runtimeClassName') ? fields : '';
   for (const name of Object.keys(pods)) console.log(name + more);
 } else if (argv[0] === 'create' && !line.includes('--dry-run')) {

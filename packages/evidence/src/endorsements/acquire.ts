@@ -85,6 +85,7 @@ const REFRESH_BEFORE_END_MS: number = 72 * HOUR_MS;
  * At `max`, the rate limit still lets a CRL or the program's own certificate meet its deadline.
  */
 const CHIP_DOWNLOADS = { shared: 3, max: 7 };
+const REPORT_INTERVAL_MS = 1000;
 
 /** Options of one request. */
 export interface AcquireOptions {
@@ -121,6 +122,7 @@ export class Acquirer {
   readonly #overdue: WeakSet<Promise<VerifiedItem>> = new WeakSet();
   readonly #failures = new LruMap<string, PastFailure>(FAILURES_MAX);
   readonly #closing: AbortController = new AbortController();
+  #nextReportMs: number = 0;
 
   constructor(context: AcquireContext) {
     this.#context = context;
@@ -156,9 +158,19 @@ export class Acquirer {
         const problem = offline ? undefined : error;
         return { kind: 'found', item: lent.item, source: 'cache', problem };
       }
+      if (offline && caller !== undefined) this.#reportMissing(keyOf(request), error);
       if (held === undefined || state === 'too-old') return { kind: 'missing', problem: error };
       return { kind: 'found', item: held.item, source: 'cache', problem: error };
     }
+  }
+
+  /** Tells owners what to push. Callers can invent keys, so the rate is limited (I10). */
+  #reportMissing(key: string, error: EndorsementsError): void {
+    const nowMs = this.#context.timer.nowMs();
+    if (nowMs < this.#nextReportMs || this.#failures.peek(key) !== undefined) return;
+    this.#nextReportMs = nowMs + REPORT_INTERVAL_MS;
+    this.#remember(key, error);
+    this.#context.onEvent({ kind: 'fetch-failed', key, error, retryInMs: undefined });
   }
 
   /** Starts a background refresh. */

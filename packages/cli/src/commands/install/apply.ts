@@ -161,6 +161,8 @@ async function applyCoordinators(
     const { ok, errors } = await steps.query(argv, objects);
     if (!ok) throw kubectlFailed(argv, errors);
   }
+  if (job.options.endorsementsOffline === true)
+    steps.noteOnce(`Reference values for witan endorsements push: ${referenceValues}`);
   steps.noteOnce(`Waiting for the Coordinators ${installed.namespace}/${installed.name}.`);
   await waitForPods(steps, { objects });
 }
