@@ -9,7 +9,7 @@ import { gunzipSync } from 'node:zlib';
 import type { JsonObject } from '@bufbuild/protobuf';
 import { AGENT, callGuest, codecOf, systemdCgroup } from './agent.ts';
 import { EphemeralDisks } from './disks.ts';
-import { closedGuest, startGuest, type Guest } from './guest.ts';
+import { closedGuest, startGuest, type Guest, type GuestOptions } from './guest.ts';
 import { startPeerPod } from './peer-pod.ts';
 import { Recording } from './recording.ts';
 import type { Rig } from './rig.ts';
@@ -63,6 +63,8 @@ export class Hypervisor {
   readonly guests: PodGuest[] = [];
   /** Chooses the interceptor of each new guest, by the name of its pod. */
   interceptor: (pod: string) => Interceptor | undefined = () => undefined;
+  /** Changes how each new guest starts, by the name of its pod. */
+  launch: (pod: string) => Partial<GuestOptions> = () => ({});
   readonly #rig: Rig;
   readonly #created = new Map<string, Created>();
   readonly #running = new Map<string, PodGuest & { readonly relay: Server }>();
@@ -119,6 +121,7 @@ export class Hypervisor {
       network,
       initdata: text === '' ? undefined : initdata,
       parameters: [...closedGuest(), ...(rig.record === undefined ? [] : ['agent.log=debug'])],
+      ...this.launch(pod),
     });
     if (guest.agent === undefined) throw new Error(`the guest has ended; see ${guest.directory}`);
     const recording = new Recording(rig);
