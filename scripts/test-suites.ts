@@ -14,7 +14,7 @@ export const SUITES = {
 export type Project = (typeof SUITES)[keyof typeof SUITES][number];
 
 const UNIT = [
-  'test/volumes/*.test.ts',
+  'test/{data,volumes}/*.test.ts',
   '{packages,chaos,test}/*/test/**/*.test.ts',
   'test/{repository,fuzz,mutants}/**/*.test.ts',
 ];

@@ -45,6 +45,13 @@ describe('external test data', () => {
     expect(() => testData('absent', 'test')).toThrow('WITAN_TEST_DATA=none');
   });
 
+  it('needs a filled cache with "public", and skips what is not published', () => {
+    const cache = import.meta.dirname;
+    expect(() => testData('absent', 'public', `${cache}/absent`)).toThrow('npm run test-data');
+    expect(testData('suites.test.ts', 'public', cache).needed.skip).toBe(false);
+    expect(testData('absent', 'public', cache).needed.skip).toBe(true);
+  });
+
   it.each(['', 'none'])('is skipped with a reason when the directory is "%s"', (directory) => {
     expect(testData('absent', directory).needed).toEqual({
       skip: true,

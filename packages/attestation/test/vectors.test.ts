@@ -7,8 +7,9 @@ import { runAzureVector } from '../testing/vectors/azure.ts';
 import { runEventLogVector } from '../testing/vectors/event-log.ts';
 import { indexFilesIn, vectorsIn } from '../testing/vectors/vectors.ts';
 
-const DATA = testData('vectors/attestation');
-const folder = `${DATA.path}/`;
+// These tests need the unpublished index files, which also list decoded fields.
+const DATA = testData('vectors/attestation/trustee/index.json');
+const folder = join(DATA.path, '../..');
 
 describe('published and synthetic vectors', DATA.needed, () => {
   const cases = DATA.exists ? indexFilesIn([folder]).flatMap(vectorsIn) : [];

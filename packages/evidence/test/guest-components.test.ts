@@ -23,6 +23,7 @@ const reportData = new Uint8Array(64).map((_, index) => 255 - index * 4);
 const accept = ['snp', 'tdx'] as const;
 const retry = { attemptsMax: 2, delayMs: 1, delayMsMax: 1 };
 const DATA = testData('vectors/attestation/trustee');
+const SIGNED = testData('vectors/attestation/trustee/snp/e2e-report.reconstructed.bin');
 const vectors = `${DATA.path}/`;
 
 const open: FakeGuestComponents[] = [];
@@ -281,9 +282,9 @@ describe('SNP evidence as JSON', () => {
 });
 
 describe('what real guests gave', DATA.needed, () => {
-  it('SEV-SNP: the report that was signed', async () => {
+  it('SEV-SNP: the report that was signed', SIGNED.needed, async () => {
     const text = readFileSync(`${vectors}snp/e2e-evidence.json`, 'utf8');
-    const report = new Uint8Array(readFileSync(`${vectors}snp/e2e-report.reconstructed.bin`));
+    const report = new Uint8Array(readFileSync(SIGNED.path));
     const { port } = await serve(() => text);
     const provider = createGuestComponentsProvider({ accept, port, retry });
     const evidence = await provider.collect(report.slice(0x50, 0x90));

@@ -19,6 +19,7 @@ import { verifyItem } from '../src/endorsements/verify/item.ts';
 import { VENDOR_ROOTS, type Trust, type VerifiedItem } from '../src/endorsements/verify/trust.ts';
 
 const DATA = testData('vectors/attestation');
+const BUNDLES = testData('vectors/attestation/collateral-bundles');
 const folder = `${DATA.path}/`;
 const trust: Trust = { crypto: testCrypto, ...VENDOR_ROOTS };
 const none: Uint8Array = new Uint8Array();
@@ -113,14 +114,15 @@ describe('endorsements of the vendors', DATA.needed, () => {
     ]);
   });
 
-  const bundles = DATA.exists
-    ? readdirSync(`${folder}collateral-bundles`).filter((name) => /^2\d+-.*\.json$/.test(name))
-    : [];
+  const bundles = [
+    'dcap-qvl/sample/tdx_quote_collateral.json',
+    ...(BUNDLES.exists ? readdirSync(BUNDLES.path) : [])
+      .filter((name) => /^2\d+-.*\.json$/.test(name))
+      .map((name) => `collateral-bundles/${name}`),
+  ];
 
   it.each(bundles)('Intel’s collateral %s, as the service would send it', (name) => {
-    const bundle = JSON.parse(
-      new TextDecoder().decode(bytesOf(`collateral-bundles/${name}`)),
-    ) as Record<string, string>;
+    const bundle = JSON.parse(new TextDecoder().decode(bytesOf(name))) as Record<string, string>;
     const text = (field: string): Uint8Array => utf8(bundle[field] ?? '');
     const signed = (field: string, inner: 'tcbInfo' | 'enclaveIdentity'): Uint8Array =>
       joinSignedDocument(

@@ -8,6 +8,7 @@ import { runAzurePodVectors } from '../../testing/azure/vectors.ts';
 import { EvidenceFixture, type Json } from '../support/evidence-fixture.ts';
 
 const DATA = testData('vectors/azure-pods');
+const INDEX = testData('vectors/azure-pods/index.json');
 let fixture: EvidenceFixture;
 let image: string;
 
@@ -112,13 +113,13 @@ describe('with real evidence', DATA.needed, () => {
     ]);
   });
 
-  it('passes the vectors', async () => {
+  it('passes the vectors', INDEX.needed, async () => {
     const outcomes = await runAzurePodVectors(DATA.path);
     expect(outcomes.length).toBeGreaterThan(3);
     expect(outcomes.flatMap(({ problems }) => problems)).toEqual([]);
   });
 
-  it('fails each vector whose index is wrong', async () => {
+  it('fails each vector whose index is wrong', INDEX.needed, async () => {
     cpSync(DATA.path, fixture.desk.path('vectors'), { recursive: true });
     const text = readFileSync(join(DATA.path, 'index.json'), 'utf8');
     const index = JSON.parse(text) as { evidence: readonly Json[]; podVm: Json };

@@ -6,6 +6,8 @@ import { testData } from '@witan/testkit/needs';
 import { EvidenceFixture, type Json } from '../support/evidence-fixture.ts';
 
 const DATA = testData('vectors/attestation');
+const BUNDLES = testData('vectors/attestation/collateral-bundles');
+const LAUNCHES = testData('vectors/attestation/sev-snp-measure/index.json');
 const FOLDER = `${DATA.path}/`;
 const trustee = join(FOLDER, 'trustee');
 const ccel = join(FOLDER, 'go-tdx-guest/testdata/ccel');
@@ -89,7 +91,7 @@ describe('Azure evidence', DATA.needed, () => {
       '--at',
       '2025-02-20',
       '--endorsements',
-      join(FOLDER, 'collateral-bundles'),
+      join(FOLDER, 'automata-dcap-rs'),
       '--quote-nonce',
       challenge,
     );
@@ -114,7 +116,7 @@ describe('an event log', DATA.needed, () => {
   const log = join(ccel, 'ccel_data.dat');
   const bundle = (name: string): string => join(FOLDER, 'collateral-bundles', name);
 
-  it('must give the registers of the quote', async () => {
+  it('must give the registers of the quote', BUNDLES.needed, async () => {
     const argv = ['--at', '2025-02-20', '--event-log', log, '--collateral'];
     const own = await judged(
       join(ccel, 'cos-113-tdx-quote.dat'),
@@ -157,8 +159,8 @@ describe('measure', DATA.needed, () => {
   const folder = join(FOLDER, 'sev-snp-measure');
   const firmware = join(folder, 'fixtures/ovmf_AmdSev_suffix.bin');
 
-  it('gives the published digests', async () => {
-    const { vectors } = JSON.parse(readFileSync(join(folder, 'index.json'), 'utf8')) as {
+  it('gives the published digests', LAUNCHES.needed, async () => {
+    const { vectors } = JSON.parse(readFileSync(LAUNCHES.path, 'utf8')) as {
       readonly vectors: readonly Readonly<Record<string, unknown>>[];
     };
     const empty = await fixture.put('empty', '');

@@ -8,8 +8,9 @@ import { Desk } from '../support/desk.ts';
 import type { Json } from '../support/evidence-fixture.ts';
 
 const DATA = testData('vectors/attestation');
+const BUNDLES = testData('vectors/attestation/collateral-bundles');
+const SYNTHETIC = testData('vectors/attestation/synthetic-devroot');
 const FOLDER = `${DATA.path}/`;
-const present = DATA.exists;
 
 interface SyntheticCase {
   readonly id: string;
@@ -65,8 +66,8 @@ function rootOf({ files }: SyntheticCase): string {
   return join(FOLDER, 'synthetic-devroot', files['root'] ?? files['chain'] ?? '');
 }
 
-describe('synthetic vectors', DATA.needed, () => {
-  const { snp, tdx } = present
+describe('synthetic vectors', SYNTHETIC.needed, () => {
+  const { snp, tdx } = SYNTHETIC.exists
     ? index<{ readonly snp: readonly SyntheticCase[]; readonly tdx: readonly SyntheticCase[] }>(
         'synthetic-devroot',
       )
@@ -92,9 +93,9 @@ describe('synthetic vectors', DATA.needed, () => {
   });
 });
 
-describe('real quotes', DATA.needed, () => {
+describe('real quotes', BUNDLES.needed, () => {
   const groups = ['automata-dcap-rs', 'dcap-qvl', 'go-tdx-guest', 'trustee'];
-  const cases = (present ? groups : []).flatMap((group) =>
+  const cases = (BUNDLES.exists ? groups : []).flatMap((group) =>
     index<{ readonly tdx: readonly RealQuote[] }>(group).tdx.flatMap((quote) =>
       (quote.verdicts_with_collateral ?? []).map((verdict) => ({ group, quote, ...verdict })),
     ),
@@ -188,7 +189,7 @@ describe('real SEV-SNP evidence', DATA.needed, () => {
 });
 
 describe('every file among the vectors', DATA.needed, () => {
-  const files = present ? filesUnder(FOLDER) : [];
+  const files = DATA.exists ? filesUnder(FOLDER) : [];
 
   it('can be shown or is refused with a typed error, and is never a bug', async () => {
     const shown: string[] = [];
@@ -199,7 +200,7 @@ describe('every file among the vectors', DATA.needed, () => {
       if (code === 0) shown.push(file);
       else expect(value['error']).toMatchObject({ code: 'CLI_FILE_UNREADABLE' });
     }
-    expect(shown.length).toBeGreaterThan(200);
+    expect(shown.length).toBeGreaterThan(SYNTHETIC.exists ? 200 : 60);
     expect(shown.filter((file) => /LICENSE|README|index\.json$/.test(file))).toEqual([]);
   });
 

@@ -20,6 +20,7 @@ import { runNvidiaVectors } from '../../testing/gpu/vectors.ts';
 import { Desk, type Said } from '../support/desk.ts';
 
 const DATA = testData('vectors/nvidia');
+const INDEX = testData('vectors/nvidia/index.json');
 const NONCE = '931d8dd0add203ac3d8b4fbde75e115278eefcdceac5b87671a748f32364dfcb';
 const sample = (name: string): string => join(DATA.path, name);
 const vendor = new GpuVendor();
@@ -34,7 +35,7 @@ const verify = (...argv: readonly string[]): Promise<Said> =>
   desk.witan(['evidence', 'verify', ...argv]);
 
 describe('real samples', DATA.needed, () => {
-  it('agrees with every vector, and notices a wrong index', async () => {
+  it('agrees with every vector, and notices a wrong index', INDEX.needed, async () => {
     const outcomes = runNvidiaVectors(DATA.path);
     expect(outcomes.length).toBeGreaterThan(30);
     expect(outcomes.filter(({ problems }) => problems.length > 0)).toEqual([]);
