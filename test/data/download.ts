@@ -54,9 +54,8 @@ export function download(sources: readonly Source[], options: DownloadOptions): 
     for (const source of sources) {
       const inputs = Object.values(source.files).flatMap(({ from }) => from);
       const missing = inputs.filter(({ sha256 }) => !isStored(store, sha256));
-      log(
-        `${source.repository} (${source.license}): ${missing.length > 0 ? 'downloading' : 'cached'}`,
-      );
+      const action = missing.length > 0 ? 'downloading' : 'cached';
+      log(`${source.repository} (${source.license}): ${action}`);
       if (missing.length > 0) {
         const read = fetchCommit(
           `${mirror}/${source.repository}`,
