@@ -41,7 +41,7 @@ const TCB = '--minimum-tcb Genoa:bootloader=10,tee=0,snp=23,microcode=84';
 const COMPANIONS: readonly (readonly [RegExp, string])[] = [
   [/^(set|approve) /, '--manifest next.json'],
   [/^(generate|deploy) /, `--file ${EXAMPLE} --owner bob.pub.pem --reference-values values.json`],
-  [/^evidence /, '<file> evidence.bin <directory> kata --runtime-class kata-qemu-snp'],
+  [/^(evidence|check) /, '<file> evidence.bin <directory> kata --runtime-class kata-qemu-snp'],
   [/^evidence (measure|reference-values) /, `--firmware firmware --vcpus 1 --max-vcpus 1 ${TCB}`],
   [/^evidence measure --initrd/, '--kernel kernel'],
   [/^evidence (measure|ref\S+) --(evidence|endorsements|trust-root)/, '--evidence evidence.bin'],

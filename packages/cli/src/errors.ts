@@ -13,6 +13,8 @@ const FAILED_ERRORS = {
     'the bundle is incomplete, because some endorsements could not be fetched',
   CLI_FILE_NOT_WRITTEN:
     'cannot write the file; check the directory, its permissions and its free space',
+  CLI_CHECK_FAILED:
+    'the check did not pass; apply the fix and run witan check again, or attach its report to a bug report',
   CLI_FORWARDER_FAILED:
     'the forwarder pod did not start; grant the RBAC permissions in docs/install/kubernetes.md, or run witan in a pod of the cluster',
   CLI_HELM_FAILED: 'Helm failed; fix the error above, and rerun the command',

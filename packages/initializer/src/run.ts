@@ -1,4 +1,4 @@
-/** Runs one of the image's three programs: the initializer, the renewer or the volume sidecar. */
+/** Runs one of the image's programs: the initializer, the renewer, the volume sidecar or a probe. */
 import { CodedError, explainError } from '@witan/core';
 import { hasMissedSigterm, type AnyEvidenceKind, type EvidenceProvider } from '@witan/evidence';
 import { EXIT_GAVE_UP, EXIT_OK, EXIT_SETTINGS } from './shared/exit-codes.ts';
@@ -55,6 +55,11 @@ export async function run(options: RunOptions): Promise<number> {
   options.signal?.addEventListener('abort', onSignal);
   if (options.signal?.aborted === true) onSignal();
   try {
+    if (options.argv[0] === 'probe') {
+      const { probe } = await import('./probe/run.ts');
+      await probe(options.argv.slice(1), { ...options, stdout, stderr, shutdown });
+      return EXIT_OK;
+    }
     const settings = parseSettings(options.argv, options.env);
     if (settings === undefined) {
       stdout(INITIALIZER_USAGE);

@@ -56,7 +56,8 @@ export {
   RUNTIME_CLASSES,
 } from './install/stateful-set.ts';
 export * from './objects/network.ts';
-export { quotePod } from './install/quote-pod.ts';
+export { KEY_BROKER_PORT } from './install/key-broker.ts';
+export { probePod, type Probe } from './install/probe-pod.ts';
 export { objectsOf } from './objects/objects.ts';
 export { readSources, type DeploymentFile, type Source } from './yaml/source.ts';
 export { isPinned } from './policy.ts';

@@ -43,7 +43,7 @@ export interface Output {
 
   readonly Change: { readonly "kind": string; readonly "path": string };
 
-  readonly Check: { readonly "code": string; readonly "passed": boolean; readonly "expected": string | null; readonly "found": string | null };
+  readonly Check: { readonly "ok": boolean; readonly "version": string; readonly "time": string; readonly "runtimeClass": string; readonly "tee": string; readonly "kata": string; readonly "report"?: string | undefined; readonly "trust"?: string | undefined; readonly "next"?: string | undefined; readonly "evidence"?: readonly (string)[] | undefined; readonly "findings": readonly ({ readonly "step": string; readonly "status": "ok" | "warning" | "failed"; readonly "node"?: string | undefined; readonly "text": string; readonly "fix"?: string | undefined })[] };
 
   readonly ClusterCanStop: { readonly "ok": boolean; readonly "slot": string; readonly "safe"?: boolean | undefined; readonly "code"?: string | undefined; readonly "needed"?: number | undefined; readonly "holder"?: string | undefined; readonly "reservedMs"?: number | undefined; readonly "ready"?: readonly (string)[] | undefined; readonly "missing"?: readonly (string)[] | undefined; readonly "released"?: boolean | undefined };
 

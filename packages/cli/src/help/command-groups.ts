@@ -23,7 +23,7 @@ export const COMMAND_GROUPS: ReadonlyMap<string, readonly string[]> = new Map([
       'revocations',
     ],
   ],
-  ['Operate the Coordinators', ['upgrade', 'scale', 'cluster', 'rotate']],
+  ['Operate the Coordinators', ['check', 'upgrade', 'scale', 'cluster', 'rotate']],
   ['Back up and recover', ['backup', 'recover', 'share', 'floor']],
   ['Work with attestation evidence', ['evidence', 'endorsements']],
   ['Try Witan on a simulated TEE', ['quickstart', 'dev', 'drill']],

@@ -111,7 +111,7 @@ export class Forwarder {
  * @returns a function that deletes it; on Windows, which has no such shell, this is the only
  *   cleanup
  */
-function removal(env: Environment, pod: readonly string[]): () => void {
+export function removal(env: Environment, pod: readonly string[]): () => void {
   const argv = [...pod, '--ignore-not-found', '--wait=false'];
   const start = (program: string, given: readonly string[]): ChildProcess => {
     const stdio = ['pipe', 'ignore', 'ignore'] as const;

@@ -106,7 +106,9 @@ export async function tryKubectl(
 ): Promise<KubectlResult> {
   const { signal, timeoutMs = TIMEOUT_MS, input = '', note } = options;
   const flags = contextFlag(options.kubeContext);
-  const child = spawn('kubectl', [...argv, ...flags], { env, stdio: 'pipe' });
+  // What follows `--` is the command of a container.
+  const at = argv.includes('--') ? argv.indexOf('--') : argv.length;
+  const child = spawn('kubectl', argv.toSpliced(at, 0, ...flags), { env, stdio: 'pipe' });
   const output = { stdout: '', stderr: '', shown: 0 };
   let killedFor: string | undefined;
   const kill = (reason: string): void => {

@@ -1,5 +1,4 @@
 /** Network settings: `install` records them, and Coordinators, pods and quote pods get them. */
-import { existsSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
 import { gunzipSync } from 'node:zlib';
 import { coordinatorProblems, rulesOf } from '@witan/kubernetes';
@@ -215,36 +214,4 @@ it('extends the owner’s cdh.toml, and refuses one that a guest cannot use', as
   }
   const { stdout } = await install(PROXY, await ownHub(CLIENT));
   expect(entryOf(stdout)).toContain(`${CLIENT}\n[image.image_pull_proxy]`);
-});
-
-it('writes the drop-in and the pods that collect TDX quotes, but no reference values', async () => {
-  await KataFixture.on(desk);
-  const name = 'kata-qemu-tdx-runtime-rs';
-  const measure = (...more: readonly string[]): Promise<Said> =>
-    witan(
-      'evidence',
-      'reference-values',
-      desk.path('kata'),
-      `--runtime-class=${name}`,
-      `--out=${desk.path('guest.json')}`,
-      ...more,
-    );
-  expect((await measure()).stderr).toContain('--quote-pod');
-  expect((await measure(PROXY, '--rtmr0=any')).stderr).toContain('--quote-pod');
-  expect((await measure(REGISTRY, '--quote-pod=1x64')).stderr).toContain('1x64');
-  const sizes = ['coordinator', '1x2048', '3x832'].map((size) => `--quote-pod=${size}`);
-  expect((await measure(REGISTRY, PROXY, ...sizes)).stdout).toContain('logs witan-quote-3x832');
-  expect(existsSync(desk.path('guest.json'))).toBe(false);
-  const pods = await desk.read('kata-config', name, 'quote-pods.yaml');
-  expect(pods.match(/(?<=(?:cpu|memory): )\w+|(?<=limits: )\{\}/g)).toEqual([
-    '1000m',
-    '1024Mi',
-    '{}',
-    '2000m',
-    '704Mi',
-  ]);
-  expect(entryOf(pods)).toMatch(/work_dir.*proxy:3128/s);
-  const dropIn = await desk.read('kata-config', name, '90-witan.toml');
-  expect((await measure('--rtmr0=any')).code).toBe(0);
-  expect(await desk.read('kata-config', name, '90-witan.toml')).toBe(dropIn);
 });

@@ -84,9 +84,9 @@ export async function withPod(
  * replace it and name other Coordinators. An SEV-SNP report comes directly from the processor. A
  * TDX quote comes through the host, so a TDX guest also asks its TDX module.
  */
-async function checkMeasured(
+export async function checkMeasured(
   bytes: Uint8Array,
-  { evidenceProvider: provider, env, stderr }: Invocation,
+  { evidenceProvider: provider, env, stderr }: Omit<Invocation, 'settings'>,
 ): Promise<void> {
   const digest = new Uint8Array(createHash('sha256').update(bytes).digest());
   // Not the digest: the file can be a secret, and the host sees the report data of a quote.

@@ -1,7 +1,7 @@
 /** Pods live under their own policy, from the first request to the last. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { quotePod } from '../../src/index.ts';
+import { probePod, type Probe } from '../../src/index.ts';
 import { openInBoth } from '../../testing/both-engines.ts';
 import type { ImageConfigs } from '../../testing/host/types.ts';
 import { lifeOf } from '../../testing/host.ts';
@@ -54,10 +54,24 @@ describe('a pod lives under its own policy', () => {
     expect(refusals.flat()).toEqual(['environment']);
   });
 
-  it('for the pod that prints a TDX quote', () => {
-    const machine = { runtimeClass: 'kata-qemu-tdx', limits: { cpuMillis: 1000, memoryBytes: 0 } };
-    const yaml = quotePod({ ...machine, name: 'quote', image: IMAGE, commandLine: '', pull: {} });
-    const guests = guestsIn(yaml, { [IMAGE]: { ...ownConfig('cli'), WorkingDir: '/home' } });
+  it.each<Probe>([
+    { kind: 'guest', args: ['nonce', '7070'] },
+    { kind: 'kernel', claim: undefined },
+    { kind: 'kernel', claim: 'disk' },
+    { kind: 'script', args: ['-e', "'a';\n'b';"] },
+  ])('for the probe %j', (probe) => {
+    const machine = {
+      image: IMAGE,
+      runtimeClass: 'kata-qemu-tdx',
+      containerRuntime: 'containerd',
+      commandLine: '',
+      limits: { cpuMillis: 1000, memoryBytes: 0 },
+      network: { proxy: 'http://proxy:3128' },
+      allowOldTdxKernel: true,
+    } as const;
+    const { annotations, spec } = probePod(machine, probe);
+    const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'probe', annotations }, spec };
+    const guests = guestsIn(JSON.stringify(pod), { [IMAGE]: ownConfig('initializer') });
     expect(guests.map((guest) => refusalsOf(guest))).toEqual([[]]);
   });
 

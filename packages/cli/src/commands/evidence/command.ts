@@ -1,18 +1,39 @@
 /** Defines `witan evidence`. */
-import { CONTAINER_RUNTIMES } from '@witan/kubernetes/settings';
 import { VERIFY_CODES } from '../../exit-codes.ts';
 import { command, group, repeatable, required, type Definition, type Flags } from '../define.ts';
 import { CACHE } from '../endorsements/command.ts';
-import { GUEST_NETWORK } from '../install/command.ts';
+
+/** Flags that say how Kata launches a guest. */
+export const KATA_GUEST: Flags = {
+  '--runtime-class <name>': required('class to measure, such as kata-qemu-snp-runtime-rs'),
+  '--disable-acpi-code':
+    'also keep the guest from running the host’s ACPI code (untested on hardware)',
+  '--serve-evidence': 'let pods get evidence from the guest components, as GPUs need',
+  '--drop-in <file>': repeatable('drop-in that the nodes have in config.d'),
+  '--config <file>': 'Kata configuration (default: the release’s, for the class)',
+  '--kata-version <version>': 'version of the release (default: its file VERSION)',
+  '--command-line <file>':
+    'kernel command line, or a node’s journal that has it (default: calculated)',
+  '--vcpu-type <types>': 'SEV-SNP: CPU models (default: EPYC-v4, as Kata sets)',
+  '--guest-features <masks>': {
+    help: 'SEV-SNP: SEV_FEATURES; 0x21 with debug swap',
+    default: '0x1',
+  },
+};
+
+/** The flag for the oldest accepted firmware. */
+export const MINIMUM_TCB: Flags = {
+  '--minimum-tcb <levels>': repeatable(
+    'SEV-SNP: such as Genoa:bootloader=10,tee=0,snp=23,microcode=84; TDX: Intel’s TCB ' +
+      'evaluation data number',
+  ),
+};
 
 const PLATFORM: Flags = {
   '--endorsements <path>': repeatable('file or directory with the certificates for --evidence'),
   '--at <time>': 'verify --evidence as of this time (default: now)',
   '--trust-root <file>': repeatable('also trust this root for --evidence (dangerous)'),
-  '--minimum-tcb <levels>': repeatable(
-    'SEV-SNP: such as Genoa:bootloader=10,tee=0,snp=23,microcode=84; TDX: Intel’s TCB ' +
-      'evaluation data number',
-  ),
+  ...MINIMUM_TCB,
 };
 
 export const EVIDENCE_COMMANDS: readonly Definition[] = [
@@ -56,38 +77,17 @@ export const EVIDENCE_COMMANDS: readonly Definition[] = [
   command('evidence reference-values <directory>', {
     description: 'compute the reference values for witan install from an unpacked Kata release',
     flags: {
-      '--runtime-class <name>': required('class to measure, such as kata-qemu-snp-runtime-rs'),
-      '--disable-acpi-code':
-        'also keep the guest from running the host’s ACPI code (untested on hardware)',
-      '--serve-evidence': 'let pods get evidence from the guest components, as GPUs need',
+      ...KATA_GUEST,
       '--allow-open-default-policy':
         'add no kernel parameters, and accept that the host can bypass the guest policy',
       '--default-policy-denies':
         'the same, for an image that you built with a default policy that denies every request',
-      '--drop-in <file>': repeatable('drop-in that the nodes have in config.d'),
-      '--config <file>': 'Kata configuration (default: the release’s, for the class)',
-      '--kata-version <version>': 'version of the release (default: its file VERSION)',
-      '--command-line <file>':
-        'kernel command line, or a node’s journal that has it (default: calculated)',
       '--evidence <file>': repeatable(
         'report or quote to take the minimum TCB and RTMR0 from; it is verified',
       ),
       ...PLATFORM,
       '--rtmr0 <digests>': 'TDX: accepted values instead of --evidence, or "any"',
-      '--quote-pod <size>': repeatable(
-        'TDX: only write the drop-in, and a pod that prints a quote; coordinator or VCPUSxMIB',
-      ),
-      ...GUEST_NETWORK,
-      '--container-runtime <name>': {
-        help: 'with --quote-pod: container runtime of the nodes (default: containerd)',
-        choices: CONTAINER_RUNTIMES,
-      },
       '--max-vcpus <n>': { help: 'measure machines with up to this many vCPUs', default: '64' },
-      '--vcpu-type <types>': 'SEV-SNP: CPU models (default: EPYC-v4, as Kata sets)',
-      '--guest-features <masks>': {
-        help: 'SEV-SNP: SEV_FEATURES; 0x21 with debug swap',
-        default: '0x1',
-      },
       '--explain <digest|file>':
         'write nothing; find the vCPU count and setting that give a refused measurement',
       '--into <file>': 'add the class to this file, or replace it there',

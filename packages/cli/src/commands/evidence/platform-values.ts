@@ -27,7 +27,7 @@ export interface PlatformValues {
 
 const TCB_FORM = 'such as Genoa:bootloader=10,tee=0,snp=23,microcode=84';
 const GET_QUOTE =
-  '--quote-pod writes the drop-in and a pod that collects a quote (docs/install/tdx-quotes.md)';
+  'witan check writes the drop-in and collects the quotes (docs/install/tdx-quotes.md)';
 const TCB_PAIR = /^(fmc|bootloader|tee|snp|microcode)=(\d{1,3})$/;
 
 /** @throws CliError CLI_USAGE, CLI_VERIFICATION_FAILED */

@@ -28,6 +28,14 @@ export const GUEST_NETWORK: Flags = {
   '--proxy-except <hosts>': 'comma-separated hosts and domains to reach without the proxy',
 };
 
+/** Flags that say how Coordinators reach the hardware vendors. */
+export const VENDOR_NETWORK: Flags = {
+  '--endorsements-mirror <name=url>': repeatable(
+    'mirror that Coordinators use for kds, pcs, certificates, pccs or ocsp',
+  ),
+  '--endorsements-offline': 'keep the Coordinators from downloading endorsements',
+};
+
 /** Flags that an upgrade can change. */
 export const COORDINATOR_SETTINGS: Flags = {
   '--reference-values-from <file>':
@@ -52,10 +60,7 @@ export const COORDINATOR_SETTINGS: Flags = {
   '--threshold <n>': 'number of these owners who must approve it (default: 1)',
   '--image <image>': 'Coordinator image, pinned by digest (default: from this build)',
   ...GUEST_NETWORK,
-  '--endorsements-mirror <name=url>': repeatable(
-    'mirror that Coordinators use for kds, pcs, certificates, pccs or ocsp',
-  ),
-  '--endorsements-offline': 'keep the Coordinators from downloading endorsements',
+  ...VENDOR_NETWORK,
   '--no-endorsements-offline': 'let them download endorsements again in an upgrade',
   '--settings <file>': 'JSON file with the sealing provider, floor keeper, aa.toml and cdh.toml',
   '--key-broker': 'serve registry credentials and image keys to attested guests',

@@ -10,7 +10,6 @@ import {
   type MeasuredGuest,
 } from '../../../reference-values/guests.ts';
 import { table } from '../../../output/printer.ts';
-import { flagOf } from '../../../reference-values/network.ts';
 import { readValuesObject } from '../../../reference-values/reference-values-file.ts';
 import { checkRuntimeClass, isGpuClass } from '../../../reference-values/runtime-class.ts';
 import { checkedTemplate } from '../../../reference-values/values-template.ts';
@@ -31,7 +30,6 @@ import {
   type NodeFiles,
 } from './drop-in.ts';
 import { describeExplanations, explainMeasurements, type Explanation } from './explain.ts';
-import { writeQuotePods, type QuotePodOptions } from './quote-pods.ts';
 import { recordDigest, recordOf } from '../../../kata/launch-record.ts';
 import { recordedCommandLine, withVcpus } from '../../../kata/recorded-line.ts';
 import {
@@ -41,21 +39,30 @@ import {
   tdxImage,
   type CommandLineOf,
 } from '../../../kata/registers.ts';
-import { readKataGuest, readShortText, type KataGuest } from '../../../kata/release.ts';
+import {
+  readKataGuest,
+  readShortText,
+  type KataGuest,
+  type ReleaseOptions,
+} from '../../../kata/release.ts';
 import { compareRecorded, unsafe } from '../../../kata/safety.ts';
 import { HYPERVISOR, isBefore, sizingOf, Table } from '../../../kata/settings.ts';
 
-/** Options as commander gives them. */
-export interface ReferenceValuesOptions extends QuotePodOptions, PlatformOptions {
+/** The options that say how Kata launches a guest. */
+export interface GuestOptions extends ReleaseOptions {
   /** With either of these two, the nodes' configuration is measured as it is. */
   readonly defaultPolicyDenies?: boolean;
   readonly allowOpenDefaultPolicy?: boolean;
   readonly disableAcpiCode?: boolean;
   readonly serveEvidence?: boolean;
   readonly commandLine?: string;
-  readonly maxVcpus: string;
   readonly vcpuType?: string;
   readonly guestFeatures: string;
+}
+
+/** Options as commander gives them. */
+export interface ReferenceValuesOptions extends GuestOptions, PlatformOptions {
+  readonly maxVcpus: string;
   readonly explain?: string;
   readonly into?: string;
   readonly out?: string;
@@ -67,15 +74,6 @@ interface Measured extends Pick<MeasuredGuest, 'values' | 'digestsByVcpus'> {
 }
 
 const DEFAULT_OUT = 'guest-image.json';
-const NOT_FOR_PODS = ['evidence', 'rtmr0', 'explain'] as const;
-const ONLY_FOR_PODS = [
-  'registry',
-  'registryCa',
-  'registryMirror',
-  'proxy',
-  'proxyExcept',
-  'containerRuntime',
-] as const;
 const VCPUS_MAX = 512;
 /** Kata's names for the root images and initrds that contain the attestation agent. */
 const CONFIDENTIAL_IMAGE = /-confidential\.(?:img|image|initrd)$/;
@@ -97,7 +95,6 @@ export async function kataReferenceValues(
 ): Promise<void> {
   const { runtimeClass, into, out = into ?? DEFAULT_OUT } = options;
   checkRuntimeClass(runtimeClass);
-  checkQuoteOptions(options);
   const counts = countsUpTo(mostVcpus(options));
   const { guest, given, lineOf, warnings: ofLine } = await guestToMeasure(directory, options);
   if (options.explain !== undefined) {
@@ -106,7 +103,7 @@ export async function kataReferenceValues(
     explain(context, explainMeasurements(guest, lineOf, counts.length, found, open));
     return;
   }
-  if (out !== into && options.quotePod === undefined) await refuseExisting([out]);
+  if (out !== into) await refuseExisting([out]);
   const commandLine = lineOf(1);
   const closure = checkGuest(commandLine, guest.tee, guest.initrd !== undefined);
   if (closure.isClosed && !closure.hasCocoExtension) requireAttestationAgent(guest);
@@ -115,14 +112,6 @@ export async function kataReferenceValues(
     ...unknownParameterWarnings(closure),
     ...openGuestWarnings(closure, options),
   ];
-  if (options.quotePod !== undefined) {
-    await writeQuotePods(
-      context,
-      { guest, commandLine, needsDropIn: guest !== given, out },
-      options,
-    );
-    return;
-  }
   const measure = guest.tee === 'snp' ? measureSnp : measureTdx;
   const { warnings: ofPlatform, ...values } = await measure(guest, lineOf, counts, options, clock);
   const kata = `${guest.version}, ${guest.runtime === 'go' ? 'Go runtime' : guest.runtime}`;
@@ -150,16 +139,7 @@ export async function kataReferenceValues(
   );
 }
 
-/** Refuses options that would have no effect. */
-function checkQuoteOptions(options: ReferenceValuesOptions): void {
-  const hasPods = options.quotePod !== undefined;
-  const unused = (hasPods ? NOT_FOR_PODS : ONLY_FOR_PODS).find((key) => options[key] !== undefined);
-  if (unused === undefined) return;
-  const [expected, found] = hasPods ? ['no --quote-pod', 'both'] : ['--quote-pod', 'nothing'];
-  throw wrongOption({ option: flagOf(unused), expected, found });
-}
-
-function isLeftOpen(options: ReferenceValuesOptions): boolean {
+function isLeftOpen(options: GuestOptions): boolean {
   return options.defaultPolicyDenies === true || options.allowOpenDefaultPolicy === true;
 }
 
@@ -204,7 +184,8 @@ function mostVcpus({ maxVcpus }: ReferenceValuesOptions): number {
   throw wrongOption({ option: '--max-vcpus', expected: `1 to ${VCPUS_MAX}`, found: maxVcpus });
 }
 
-interface Launched {
+/** A guest as the nodes must launch it. */
+export interface Launched {
   /** The release with the owner's drop-ins. */
   readonly given: KataGuest;
   /** The same object, unless Witan adds a drop-in. */
@@ -213,10 +194,8 @@ interface Launched {
   readonly warnings: readonly string[];
 }
 
-async function guestToMeasure(
-  directory: string,
-  options: ReferenceValuesOptions,
-): Promise<Launched> {
+/** Reads a release, and closes its guest unless an option says otherwise. @throws CliError */
+export async function guestToMeasure(directory: string, options: GuestOptions): Promise<Launched> {
   const { commandLine: path, disableAcpiCode = false, runtimeClass } = options;
   if (disableAcpiCode && (isLeftOpen(options) || isGpuClass(runtimeClass))) {
     const found = isLeftOpen(options) ? 'an option for the default policy' : runtimeClass;

@@ -46,6 +46,8 @@ export interface VerifyEvidenceOptions {
 /** A judgement with everything that went into it. */
 export interface Verification {
   readonly file: EvidenceFile;
+  /** With the endorsements that were chosen. */
+  readonly evidence: AnyEvidence;
   readonly now: UnixMillis;
   /** The file of each endorsement that was used. */
   readonly origins: Readonly<Record<string, string>>;
@@ -145,7 +147,19 @@ export async function verificationOf(
   const { ignored } = gathered;
   const compared = expected !== undefined;
   const isFresh = reportData !== undefined || quoteNonce !== undefined;
-  return { file, now, origins, ignored, roots, compared, reportData, isFresh, eventLog, judgement };
+  return {
+    file,
+    evidence,
+    now,
+    origins,
+    ignored,
+    roots,
+    compared,
+    reportData,
+    isFresh,
+    eventLog,
+    judgement,
+  };
 }
 
 /** Rejects options that do not apply to this kind of evidence. @throws CliError CLI_USAGE */
