@@ -2,11 +2,13 @@
 import { policyMutants } from '../policy/mutants.ts';
 import type { Scenario } from '../rig.ts';
 import { agentAsInitScenario } from '../vm/agent-as-init.ts';
+import { checkVolumeScenario } from '../vm/check-volume.ts';
 import { helmScenario } from '../vm/helm.ts';
 import { kernelParametersScenario } from '../vm/kernel-parameters.ts';
 import { postgresScenario } from '../vm/postgres.ts';
 import { runtimeRsScenario } from '../vm/runtime-rs.ts';
 import { chartsScenario } from './charts.ts';
+import { checkScenario, guideScenario } from './check.ts';
 import { closedGuestScenario } from './closed-guest.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
 import { peerPodsScenario } from './peer-pods.ts';
@@ -15,6 +17,8 @@ import { shopScenario } from './shop.ts';
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'closed-guest': closedGuestScenario,
+  check: checkScenario,
+  'bare-metal-guide': guideScenario,
   shop: shopScenario,
   'redirected-pull': redirectedPull,
   'killed-initializer': killedInitializer,
@@ -26,5 +30,6 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'vm-runtime-rs': runtimeRsScenario,
   'vm-agent-as-init': agentAsInitScenario,
   'vm-postgres': postgresScenario,
+  'vm-check-volume': checkVolumeScenario,
   'vm-helm': helmScenario,
 };

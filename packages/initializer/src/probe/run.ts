@@ -70,9 +70,7 @@ async function probeGuest(argv: readonly string[], given: Probe): Promise<void> 
     createServer((socket) => socket.on('error', () => undefined).pipe(socket)).listen(Number(port)),
   );
   print('evidence', {
-    evidence: toBase64(
-      encodeEvidence({ ...evidence, endorsements }),
-    ),
+    evidence: toBase64(encodeEvidence({ ...evidence, endorsements })),
     missing: missing.map(({ problem }) => explainError(problem)),
   });
   if (!shutdown.signal.aborted) await once(shutdown.signal, 'abort');
