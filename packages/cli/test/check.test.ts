@@ -1,6 +1,6 @@
 /** The diagnoses of `witan check` that the Kata tests cannot provoke, against a fake kubectl. */
 import { once } from 'node:events';
-import { readdir, rm, writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { loadOrCreateTdxRoot } from '@witan/tee-sim';
 import { commonVendor, placeCommonVendor } from '@witan/tee-sim/testing';
@@ -90,9 +90,13 @@ it('collects a quote of each node and size, from which its next command takes RT
     hasProgram: true,
   });
   expect(stdout).toMatch(/"ok":true.*encrypted volume was formatted.*you trust these hosts/);
-  expect(await readdir(desk.path('out/evidence'))).toHaveLength(6);
   expect(cluster.commands.at(-1)).toMatch(/^delete namespace witan-check-/);
   const { next } = JSON.parse(stdout) as { next: string };
+  expect(next.match(/evidence\/\w+\/(?:\.\.%2Fa|b)-/g)).toHaveLength(6);
+  // A later run with another RTMR0 warns, and leaves those quotes alone.
+  const later = await check({ tee: 'tdx', launch: { vcpus: 7 } });
+  expect(later.stderr).toContain('b: 2x3072: rtmr0 differs');
+  expect(stdout).not.toContain('rtmr0 differs');
   const made = await desk.witan([
     ...next.replaceAll("'", '').split(' ').slice(1),
     `--out=${desk.path('guest.json')}`,
@@ -126,7 +130,7 @@ it.each<[string, string, Case]>([
     { node: { nodeInfo: { containerRuntimeVersion: 'containerd://1.7.2' } } },
   ],
   ['cluster', 'overhead of 2Gi', { node: { allocatable: { cpu: '8', memory: '2900Mi' } } }],
-  ['cluster', 'not ready', { node: { conditions: [] } }],
+  ['cluster', 'not ready', { node: { conditions: [] }, taints: [{ key: 'not-ready' }] }],
   ['cluster', '--toleration', { taints: [{ key: 'tee' }], options: ['--node=b'] }],
   ['cluster', 'no default StorageClass', { lists: { storageclasses: [] } }],
   ['cluster', 'existing volume: data', { lists: { persistentvolumes: [FREE] } }],
@@ -174,6 +178,11 @@ it.each<[string, string, Case]>([
   ['closed-guest', 'allowed kubectl exec', { execErrors: [] }],
   ['closed-guest', 'pods/exec', { execErrors: ['Forbidden'] }],
   ['kernel', 'after the firewall', { states: { kernel: startError('error sending request') } }],
+  [
+    'kernel',
+    'volumeMode: Block',
+    { states: { kernel: { waiting: {} } }, event: 'ProvisioningFailed' },
+  ],
   ['kernel', 'dm-crypt', crash('kernel', 'INITIALIZER_VOLUME_NO_DEVICE_MAPPER')],
   ['paths', 'between the nodes', crash('paths', 'port 7070 of the guest on b: ETIMEDOUT')],
   ['paths', 'CLI_FORWARDER_FAILED', {}],
@@ -209,6 +218,7 @@ it('deletes only its own objects in a given namespace, also when interrupted', a
 it.each<Case>([
   { machine: { commandLine: 'agent.https_proxy=http://me:hunter2@proxy my.token="a hunter2"' } },
   pull('200', 'GET https://blobs.invalid/a?signature=hunter2 with Bearer hunter2'),
+  pull('200', '{"token":"hunter2"} password: hunter2'),
   { missing: ['key=amd-vcek/Genoa/hunter2'] },
 ])('keeps credentials and chip IDs out of the report: %#', async (given) => {
   await check(given);

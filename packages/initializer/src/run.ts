@@ -1,4 +1,4 @@
-/** Runs one of the image's programs: the initializer, the renewer, the volume sidecar or a probe. */
+/** Runs the initializer, the renewer, the volume sidecar or a probe. */
 import { CodedError, explainError } from '@witan/core';
 import { hasMissedSigterm, type AnyEvidenceKind, type EvidenceProvider } from '@witan/evidence';
 import { EXIT_GAVE_UP, EXIT_OK, EXIT_SETTINGS } from './shared/exit-codes.ts';

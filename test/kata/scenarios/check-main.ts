@@ -1,6 +1,6 @@
 /**
- * The initializer in the guests of the scenario `check`. A native guest has no kernel of its own, so
- * its command line and size come from `launch.json`, like the measurements.
+ * The initializer in the guests of the scenario `check`. A native guest has no kernel of its own,
+ * so its command line and size come from `launch.json`, like the measurements.
  */
 import fs from 'node:fs';
 import os from 'node:os';

@@ -99,7 +99,7 @@ export async function checkScenario(rig: Rig): Promise<void> {
       () =>
         step(`diagnosed a fault in the step ${name}`, async () => {
           const label = `pod-security.kubernetes.io/enforce=${fault.podSecurity ?? 'privileged'}`;
-          const namespace = `kubectl create namespace ${name}; kubectl label namespace ${name} ${label}`;
+          const namespace = `kubectl create ns ${name}; kubectl label ns ${name} ${label}`;
           const output = await shell(site, `${namespace}; witan ${check(name)} -n ${name}`);
           assert.match(output, new RegExp(`The step ${name} failed.*exit 1$`, 's'));
           assert.match(output, fault.diagnosis);
@@ -191,6 +191,10 @@ export async function guideScenario(rig: Rig): Promise<void> {
     );
   };
   await useHandler(NATIVE_CLASS);
-  await followGuide(rig, 'tdx').finally(() => useHandler('kata-qemu-tdx'));
+  try {
+    await followGuide(rig, 'tdx');
+  } finally {
+    await useHandler('kata-qemu-tdx');
+  }
   await followGuide(rig, 'snp');
 }

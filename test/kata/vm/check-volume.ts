@@ -54,11 +54,12 @@ export async function checkVolumeScenario(rig: Rig): Promise<string | void> {
       };
       const status = await until('the end of the probe', EMULATED_MS, ended, 5_000);
       const log = await cluster.kubectl('logs', 'probe', '--all-containers', '--ignore-errors');
+      await cluster.remove(false);
       assert.match(`${log} ${status}`, /"phase":"Succeeded"/);
       assert.ok(
         readFileSync(file).includes('integrt'),
         'the disk has a superblock of dm-integrity',
       );
-    }).finally(() => cluster.remove(false)),
+    }),
   );
 }

@@ -1,4 +1,4 @@
-/** Network settings: `install` records them, and Coordinators, pods and quote pods get them. */
+/** Network settings: `install` records them, and Coordinators and pods get them. */
 import { rootCertificates } from 'node:tls';
 import { gunzipSync } from 'node:zlib';
 import { coordinatorProblems, rulesOf } from '@witan/kubernetes';

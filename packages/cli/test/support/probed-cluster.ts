@@ -16,7 +16,10 @@ export interface Faults {
   /** The container's state and its log, by the pod's role. */
   readonly states?: Readonly<Record<string, object>>;
   readonly logs?: Readonly<Record<string, string>>;
+  /** The reason of a repeated event of the kernel probe. */
+  readonly event?: string;
   readonly machine?: object;
+  /** On the second node. */
   readonly launch?: Partial<ProbeLaunch>;
   readonly nonce?: string;
   readonly missing?: readonly string[];
@@ -70,7 +73,7 @@ export class ProbedCluster {
   }
 
   #lists(): NonNullable<Faults['lists']> {
-    const { node, taints, lists } = this.#faults;
+    const { node, taints, lists, event } = this.#faults;
     const pods = this.created.filter(({ kind }) => kind === 'Pod');
     return {
       runtimeclasses: ['snp', 'tdx'].map((tee) => ({
@@ -96,6 +99,7 @@ export class ProbedCluster {
           reason: 'FailedCreatePodSandBox',
           message: 'unexpected eval_query result',
         },
+        { metadata: {}, involvedObject: { kind: 'Pod', uid: 'kernel' }, reason: event, count: 2 },
       ],
       ...lists,
     };
@@ -117,7 +121,7 @@ export class ProbedCluster {
       guest,
       vcpus,
       hostData: initdataOf(pod)?.digest ?? '',
-      ...launch,
+      ...(pod.metadata.name.endsWith('-1') && launch),
     });
     const [own = ''] = /(?<="guest",")\w+/.exec(JSON.stringify(pod.spec)) ?? [];
     const evidence = await hardware.collect(

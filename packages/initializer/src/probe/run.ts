@@ -38,7 +38,7 @@ export async function probe([name = '', ...rest]: readonly string[], given: Prob
   loadFirewall({ udpIn: [], udpOut: [], metrics: false, evidence: false }, true);
 }
 
-/** Prints the machine's properties and its evidence, and echoes on the ports until it is stopped. */
+/** Prints the machine's properties and its evidence, and echoes on the ports until stopped. */
 async function probeGuest(argv: readonly string[], given: Probe): Promise<void> {
   const [nonce = '', ports = '', ...developmentRoots] = argv;
   const { env, profile, evidenceProvider, shutdown } = given;

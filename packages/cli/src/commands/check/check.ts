@@ -40,7 +40,7 @@ const SHARED = [
 ] as const;
 
 const TRUST = {
-  snp: 'Without --minimum-tcb, reference values from this evidence accept the oldest firmware of these nodes.',
+  snp: 'Without --minimum-tcb, the oldest firmware of these nodes becomes the minimum.',
   tdx:
     'By using this evidence, you trust these hosts and the cluster’s administrators as of now: ' +
     'RTMR0 covers the hosts’ ACPI tables, whose code runs in every guest. Without --minimum-tcb, ' +
@@ -86,7 +86,8 @@ export async function check(
   await save(failed === undefined);
   if (failed !== undefined) {
     const { step, node, text, fix } = failed;
-    const lines = `The step ${step} failed${node === undefined ? '' : ` on ${node}`}.\nCause: ${text}\nFix: ${fix}\n`;
+    const where = node === undefined ? '' : ` on ${node}`;
+    const lines = `The step ${step} failed${where}.\nCause: ${text}\nFix: ${fix}\n`;
     context.printer.result<'Check'>({ ok: false, ...about, report: path }, lines);
     throw new CliError('CLI_CHECK_FAILED', { fields: { step, report: path } });
   }
@@ -142,6 +143,8 @@ async function runSteps(probes: Probes, clock: Clock): Promise<readonly string[]
 function failureOf(error: unknown, signal: AbortSignal): Failure {
   if (signal.aborted) return new Failure(undefined, 'interrupted', 'run the check again');
   if (error instanceof Failure) return error;
+  if (error instanceof CliError && error.code === 'CLI_KUBECTL_MISSING')
+    return new Failure(undefined, describeError(error), 'install kubectl and put it on PATH');
   const next = error instanceof CodedError ? error.nextStep : undefined;
   return new Failure(undefined, describeError(error), next ?? 'see docs/install/check.md');
 }

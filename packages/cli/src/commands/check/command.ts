@@ -1,5 +1,4 @@
 /** Defines `witan check`. */
-import { VERIFY_CODES } from '../../exit-codes.ts';
 import { command, repeatable, type Definition } from '../define.ts';
 import { KATA_GUEST, MINIMUM_TCB } from '../evidence/command.ts';
 import { GUEST_NETWORK, PLACEMENT, VENDOR_NETWORK } from '../install/command.ts';
@@ -28,7 +27,6 @@ export const CHECK_COMMANDS: readonly Definition[] = [
     },
     example:
       'witan check kata/ --runtime-class kata-qemu-snp --registry registry.example.com/witan',
-    exitCodes: VERIFY_CODES,
     run: async (...args) => (await import('./check.ts')).check(...args),
   }),
 ];

@@ -102,7 +102,7 @@ export class Probes {
     return { apiVersion: 'v1', kind, metadata, spec };
   }
 
-  /** The parts of a confidential pod. Like a Coordinator, the first size keeps its images in /run. */
+  /** Like a Coordinator, the first size keeps its images in /run. */
   confidential(node: Node, probe: Probe, size: Size = this.plan.sizes[0]): PodParts {
     const { options, images, lineOf, network, sizes } = this.plan;
     const { runtimeClass, allowOldTdxKernel = false } = options;
@@ -249,6 +249,10 @@ export function blocked({ node }: ProbePod, { live, events }: Seen, prefix = '')
   const journal = 'run journalctl -t kata on the node';
   let fix = /^(?:kubectl |$)/.test(next) ? `${journal}, or raise --timeout if it is slow` : next;
   if (/FailedCreatePodSandBox/.test(text)) fix = `${next}; ${journal}`;
+  if (/ProvisioningFailed|volume.*node affinity|volume zone/i.test(text))
+    fix =
+      'pass a --storage-class that provides volumeMode: Block and has the volumeBindingMode ' +
+      'WaitForFirstConsumer, or --no-volume';
   if (NO_POLICY.test(text))
     fix =
       'the guest got no initdata: add cc_init_data to enable_annotations in Kata’s ' +

@@ -51,7 +51,7 @@ export class Report {
   }
 }
 
-/** Events and kernel parameters can have a proxy's password or a signed URL, and errors a chip ID. */
+/** Events and kernel parameters can have a password or a signed URL, and errors a chip ID. */
 function redacted(text: string): string {
   return text
     .slice(0, 4 * TEXT_CHARS_MAX)
@@ -62,6 +62,7 @@ function redacted(text: string): string {
       '$1[removed]',
     )
     .replaceAll(/\b(Bearer|Basic) \S+/g, '$1 [removed]')
+    .replaceAll(/((?:password|secret|token)"?: ?)(?:"[^"]*"|\S+)/gi, '$1[removed]')
     .replaceAll(/(vcek\/)\S+/g, '$1[removed]')
     .replaceAll(/\s+/g, ' ')
     .slice(0, TEXT_CHARS_MAX);

@@ -62,9 +62,16 @@ function choose(
   const tolerations = [...(scheduling?.tolerations ?? []), ...(plan.placement.tolerations ?? [])];
   const labels = selector.map((pair) => pair.join('=')).join(', ') || 'none';
   const { node: named } = plan.options;
-  const chosen = all.filter(({ metadata, spec }) => {
+  const chosen = all.filter((node) => {
+    const { metadata, spec } = node;
     if (named?.includes(metadata.name) === false) return false;
     if (selector.some(([key, value]) => metadata.labels?.[key] !== value)) return false;
+    if (conditionOf(node, 'Ready') === undefined)
+      throw new Failure(
+        metadata.name,
+        'the node is not ready',
+        'repair it, or name the others with --node',
+      );
     const taint = spec?.taints?.find((one) => !isTolerated(one, tolerations));
     if (taint !== undefined)
       report.warn(metadata.name, `not tested: it has the taint ${taint.key}`);
@@ -74,7 +81,7 @@ function choose(
   if (chosen.length > 0 && absent === undefined) return chosen;
   throw new Failure(
     absent,
-    `no ${absent === undefined ? '' : 'such '}node accepts the class’s pods; required labels: ${labels}`,
+    `no ${absent ? 'such ' : ''}node accepts the class’s pods; required labels: ${labels}`,
     'check that kata-deploy has labeled the nodes, and pass --toleration for their taints',
   );
 }
@@ -96,8 +103,6 @@ function checkNode(
   const { name } = node.metadata;
   const { allocatable = {}, nodeInfo = {}, runtimeHandlers = [] } = node.status ?? {};
   const { containerRuntimeVersion: runtime = 'unknown', kubeletVersion, kernelVersion } = nodeInfo;
-  if (conditionOf(node, 'Ready') === undefined)
-    throw new Failure(name, 'the node is not ready', 'repair it, or name the others with --node');
   if (!/^cri-o:|^containerd:\/\/v?(?:[2-9]|\d\d)/.test(runtime))
     throw new Failure(
       name,
@@ -116,7 +121,7 @@ function checkNode(
     if (asMillis({ path, value }) >= (own[path] ?? 0) + asMillis({ path, value: extra })) continue;
     throw new Failure(
       name,
-      `allocatable ${path} is ${value}, too little for a Coordinator and the class’s overhead of ${extra}`,
+      `${value} of ${path} is too little for a Coordinator and the class’s overhead of ${extra}`,
       path in own
         ? 'use a larger node'
         : 'enable the TEE in the firmware and kernel, so that the node offers this resource',

@@ -27,6 +27,8 @@ export async function checkEvidence(
 ): Promise<readonly Collected[]> {
   const { plan, report } = probes;
   const { guest, lineOf, options } = plan;
+  // Evidence that an owner already trusts is never replaced.
+  const directory = join(options.out, 'evidence', plan.nonce.slice(0, 8));
   const collected: Collected[] = [];
   await readProbes(probes, pods, 'evidence', async (pod, fields) => {
     const { node, size } = pod;
@@ -37,7 +39,7 @@ export async function checkEvidence(
       throw new Failure(node.name, text, 'pass the --runtime-class for this node’s TEE');
     }
     // The host chooses the node's name.
-    const path = join(options.out, 'evidence', `${encodeURIComponent(node.name)}-${size.name}.bin`);
+    const path = join(directory, `${encodeURIComponent(node.name)}-${size.name}.bin`);
     await writeOutput({ path, content });
     const expected = expectedDigests(plan, size.vcpus);
     const wrong = (await measurementsIn(path, kind)).filter(

@@ -31,7 +31,8 @@ export async function checkMachine(probes: Probes, pods: readonly GuestPod[]): P
     const apartMs = Math.max(createdMs - timeMs, timeMs - Date.now());
     if (apartMs > CLOCKS_APART_MS) {
       const side = timeMs < createdMs ? 'behind' : 'ahead of';
-      const text = `the guest’s clock is ${Math.round(apartMs / 60_000)} minutes ${side} this machine’s`;
+      const minutes = Math.round(apartMs / 60_000);
+      const text = `the guest’s clock is ${minutes} minutes ${side} this machine’s`;
       throw new Failure(node.name, text, 'synchronize the clocks of the node and this machine');
     }
     const kernel = `Linux ${fields.field('kernel').string()} with the expected command line`;

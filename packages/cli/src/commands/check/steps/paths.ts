@@ -38,7 +38,7 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
   [/no echo/, 'check the MTU of the pod network'],
   [
     /a Service/,
-    'check network policies and kube-proxy; load balancing on the node’s sockets does not apply to guests',
+    'check network policies and kube-proxy; socket-level load balancing does not work for guests',
   ],
 ];
 
@@ -104,11 +104,11 @@ async function checkForwarder(probes: Probes, guests: readonly ProbePod[]): Prom
       );
       forward.close();
       if (!isReached) {
-        const text = `this machine cannot reach the guest through a forwarder: ${forward.lastError || 'no echo'}`;
+        const text = `the forwarder does not reach the guest: ${forward.lastError || 'no echo'}`;
         throw new Failure(
           pod.node.name,
           text,
-          `get the permission to create pods/portforward, and let ordinary pods reach port ${GRPC_PORT}`,
+          `get access to pods/portforward, and let ordinary pods reach port ${GRPC_PORT}`,
         );
       }
     }

@@ -8,7 +8,8 @@ const SCRIPT = `const https = require('node:https');
 const { urls, ca, proxyEnv } = JSON.parse(process.argv[1]);
 const agent = new https.Agent({ proxyEnv, ca: [...require('node:tls').rootCertificates, ...ca] });
 const get = (url, headers) => new Promise((resolve, reject) => {
-  https.get(url, { agent, headers, signal: AbortSignal.timeout(15000) }, resolve).on('error', reject);
+  const signal = AbortSignal.timeout(15000);
+  https.get(url, { agent, headers, signal }, resolve).on('error', reject);
 });
 const accept = 'application/vnd.oci.image.manifest.v1+json';
 async function status(url) {
@@ -22,7 +23,8 @@ async function status(url) {
   const authorization = 'Bearer ' + (body.token ?? body.access_token);
   return (await get(url, { accept, authorization })).statusCode;
 }
-const line = async (url) => new URL(url).host + ' ' + await status(url).catch((error) => error.code);
+const line = async (url) =>
+  new URL(url).host + ' ' + await status(url).catch((error) => error.code);
 Promise.all(urls.map(line)).then((lines) => {
   console.log(lines.join(', '));
   process.exit();

@@ -70,12 +70,13 @@ export async function requireStartable(
   if (error === undefined) return;
   if (/blocked by policy/.test(error)) throw blocked(pod, seen);
   const { name } = pod.node;
-  const text = `the guest cannot start ${image.split('@')[0]}: ${error.split('Stack backtrace')[0]}`;
+  const [message] = error.split('Stack backtrace');
+  const text = `the guest cannot start ${image.split('@')[0]}: ${message}`;
   if (/No space left|unpack layer/i.test(error))
     throw new Failure(
       name,
       text,
-      'give the guest more memory, which holds its images (docs/install/reference-values.md#memory)',
+      'give the guest more memory for its images (docs/install/reference-values.md#memory)',
     );
   if (/sys\/kernel\/config/.test(error))
     throw new Failure(

@@ -15,6 +15,7 @@ import type { Collected } from './evidence.ts';
 
 /** As in the probe. */
 const LABEL = 'witan/v1/probe';
+const COMPARE = 'compare their QEMU and Kata settings before you trust both';
 const REACH =
   'let pods reach the vendor’s service, or pass --proxy or --endorsements-mirror; for an ' +
   'air-gapped cluster, pass --endorsements-offline';
@@ -27,6 +28,7 @@ export async function checkVendor(
   const { endorsements = [], trustRoot = [], minimumTcb = [] } = plan.options;
   const reportData = standaloneReportData(LABEL, utf8(plan.nonce));
   const options = { endorsements, trustRoot, reportData: toHex(reportData) };
+  const firstOfSize = new Map<string, { readonly node: string; readonly claims: Claims }>();
   for (const one of collected) {
     const { node, size } = one.pod;
     if (one.missing.length > 0 && plan.network.endorsementsOffline !== true)
@@ -43,6 +45,10 @@ export async function checkVendor(
       node.name,
       `${size.name}: ${claims.simulated ? 'SIMULATED' : 'genuine'} ${describe(claims)}`,
     );
+    const first = firstOfSize.get(size.name) ?? { node: node.name, claims };
+    firstOfSize.set(size.name, first);
+    if (rtmr0Of(claims) !== rtmr0Of(first.claims))
+      report.warn(node.name, `${size.name}: rtmr0 differs from that on ${first.node}; ${COMPARE}`);
     if (size !== plan.sizes[0]) continue;
     for (const { kind, detail } of judgement.findings) report.warn(node.name, `${kind}: ${detail}`);
     if (
@@ -112,9 +118,13 @@ function accepted(
   );
 }
 
+function rtmr0Of({ measurements }: Claims): string | undefined {
+  return measurements.find(({ name }) => name === 'rtmr0')?.value;
+}
+
 function describe(claims: Claims): string {
   if (claims.tee === 'tdx') {
-    const rtmr0 = claims.measurements.find(({ name }) => name === 'rtmr0')?.value;
+    const rtmr0 = rtmr0Of(claims);
     return `TDX, TCB evaluation data number ${claims.tcbEvaluationDataNumber}, rtmr0 ${rtmr0}`;
   }
   const levels = Object.entries(claims.reportedTcb).map((pair) => pair.join('='));
