@@ -15,6 +15,7 @@
  * -DFRESH=0        a confirmation does not name its recovery, so the host can replay one
  * -DNO_FLOOR=1     owners without a floor confirm a manifest
  * -DKEEPER=1       a floor keeper is configured
+ * -DCHIP=1      the processor's key is the provider, so NEXT opens disks too; see sealing.pml
  * -DOLD_DISKS=0    the host has neither a disk nor a paused process with OLD
  * -DONLY=1, 2      check only shares, or only the seed
  * -DREACH=1        instead, look for a run in which NEXT receives the seed
@@ -39,6 +40,9 @@
 #endif
 #ifndef KEEPER
 #define KEEPER 0
+#endif
+#ifndef CHIP
+#define CHIP 0
 #endif
 #ifndef OLD_DISKS
 #define OLD_DISKS 1
@@ -137,7 +141,7 @@ init {
           if :: P.floor = true :: skip fi
        /* It opens the owners' disk with shares, a peer's seed, or the provider of CURRENT. */
        :: HONEST(P) && P.manifest == 0 && (P.disks & OURS) && MAY_BIND(P, OURS) &&
-          (P.share || P.seed || P.build == CURRENT) ->
+          (P.share || P.seed || P.build == CURRENT || CHIP) ->
           P.seed = true; P.bound = OURS; P.manifest = P.disks & OURS
        /* It opens the host's disk, whose shares the host has. */
        :: HONEST(P) && P.manifest == 0 && (P.disks & THEIRS) && MAY_BIND(P, THEIRS) ->

@@ -101,6 +101,7 @@ run forgets-where-epochs-began 'acked' -DLINEAGE=0
 model=custody.pml
 run custody none
 run custody-with-keeper none -DKEEPER=1
+run custody-with-processor-key none -DCHIP=1
 search=-DBFS
 run new-build-by-owners 'next_has_seed' -DREACH=1
 run new-build-by-keeper 'next_has_seed' -DREACH=1 -DKEEPER=1
@@ -111,6 +112,22 @@ run survivor-admits-builds 'seed_leaked' -DMEMORY=1
 run unconfirmed-cluster-admits-builds 'seed_leaked' -DJOIN=0
 run replayed-confirmation 'seed_leaked' -DFRESH=0
 run confirmed-without-floor 'seed_leaked' -DNO_FLOOR=1
+
+# The processor's derived key. The last four runs show known limits.
+model=sealing.pml
+search=
+run sealing none
+run newer-firmware 'opened_after_update' -DREACH=1
+run without-measurement 'seed_leaked' -DFIELDS=30
+run without-host-data 'seed_leaked' -DFIELDS=29
+run without-policy 'seed_leaked' -DFIELDS=27
+run without-level 'seed_leaked' -DFIELDS=23
+run without-chip 'seed_leaked' -DFIELDS=15
+run stale-level 'seed_leaked' -DSTALE=1
+run retired-not-rotated 'seed_leaked' -DCLAIM=1
+run prepared-too-early 'seed_leaked' -DCLAIM=2
+run rotated-not-retired 'seed_leaked' -DCLAIM=3
+run old-disks 'rolled_back' -DKEEPER=0
 
 # One vTPM quote for several handshakes.
 model=batching.pml
