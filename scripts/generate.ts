@@ -3,13 +3,13 @@
  * docs/reference/errors.md from each package's error table, the other reference pages
  * (scripts/reference), and the output of `witan install` in deploy/. `--baseline` also records
  * proto/ as the version that later changes must not break; use it at a release, or state a reason.
- * `--policy` also compiles rules.rego, which needs `opa`, and `--launcher` the launcher, which
- * needs gcc.
+ * `--policy` also compiles rules.rego, which needs `opa`, and `--launcher` the C programs, which
+ * need gcc.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { deployFiles } from '@witan/kubernetes';
-import { LAUNCHER_MODULE, launcherModule } from './build/launcher.ts';
+import { compiledModule, NATIVE_PROGRAMS } from './build/launcher.ts';
 import { errorsPage } from './gates/error-codes.ts';
 import { runTool } from './gates/gate.ts';
 import { referencePages } from './reference/pages.ts';
@@ -30,7 +30,9 @@ if (process.argv.includes('--baseline')) buf('build', '-o', 'baseline.binpb');
 if (process.argv.includes('--policy')) {
   await import('../packages/kubernetes/testing/compile-rules-main.ts');
 }
-if (process.argv.includes('--launcher')) writeFileSync(LAUNCHER_MODULE, launcherModule());
+if (process.argv.includes('--launcher')) {
+  for (const program of NATIVE_PROGRAMS) writeFileSync(program.module, compiledModule(program));
+}
 writeFileSync(join(root, 'docs/reference/errors.md'), errorsPage(root));
 for (const [path, text] of referencePages(root)) writeFileSync(join(root, path), text);
 for (const [path, text] of Object.entries(deployFiles())) {

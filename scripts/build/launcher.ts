@@ -1,17 +1,34 @@
 /**
- * Compiles the launcher. The executable is committed, so only a change of its source needs a
+ * Compiles the C programs. Their executables are committed, so only a change of a source needs a
  * compiler. With Debian 12's gcc and binutils, the result is the same on every machine.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { createHash } from 'node:crypto';
 
-const PACKAGE = join(import.meta.dirname, '../../packages/initializer');
-const SOURCE = join(PACKAGE, 'launcher/launcher.c');
-/** The module that holds the executable. */
-export const LAUNCHER_MODULE: string = join(PACKAGE, 'src/gen/launcher.ts');
+/** A C program, and the module that exports its executable under `name`. */
+export interface NativeProgram {
+  readonly name: string;
+  readonly source: string;
+  readonly module: string;
+}
+
+const PACKAGES = join(import.meta.dirname, '../../packages');
+
+export const NATIVE_PROGRAMS: readonly NativeProgram[] = [
+  {
+    name: 'LAUNCHER',
+    source: join(PACKAGES, 'initializer/launcher/launcher.c'),
+    module: join(PACKAGES, 'initializer/src/gen/launcher.ts'),
+  },
+  {
+    name: 'DERIVE_KEY',
+    source: join(PACKAGES, 'coordinator/derive-key/derive-key.c'),
+    module: join(PACKAGES, 'coordinator/src/gen/derive-key.ts'),
+  },
+];
 
 const FLAGS: readonly string[] = [
   ['-std=c11', '-O1', '-Wall', '-Wextra', '-Werror'],
@@ -28,23 +45,23 @@ export function hasLauncherCompiler(): boolean {
 }
 
 /** The SHA-256 of the source, which the module records. */
-export function launcherSourceDigest(): string {
-  return createHash('sha256').update(readFileSync(SOURCE)).digest('hex');
+export function sourceDigest(source: string): string {
+  return createHash('sha256').update(readFileSync(source)).digest('hex');
 }
 
-/** The text of `LAUNCHER_MODULE`. */
-export function launcherModule(): string {
+/** The text of a program's module. */
+export function compiledModule({ name, source }: NativeProgram): string {
   if (!hasLauncherCompiler()) throw new Error('the launcher needs gcc of Debian 12 for x86-64');
   const directory = mkdtempSync(join(tmpdir(), 'witan-launcher-'));
   try {
     const output = join(directory, 'launcher');
-    execFileSync('gcc', [...FLAGS, '-o', output, SOURCE], { stdio: 'inherit' });
-    return `/** Made from launcher.c by \`npm run generate -- --launcher\`. */
+    execFileSync('gcc', [...FLAGS, '-o', output, source], { stdio: 'inherit' });
+    return `/** Made from ${basename(source)} by \`npm run generate -- --launcher\`. */
 
-// SHA-256 of the source: ${launcherSourceDigest()}
+// SHA-256 of the source: ${sourceDigest(source)}
 
 /** The executable, in base64. */
-export const LAUNCHER: string = '${readFileSync(output).toString('base64')}';
+export const ${name}: string = '${readFileSync(output).toString('base64')}';
 `;
   } finally {
     rmSync(directory, { recursive: true });

@@ -39,6 +39,7 @@ export function isGenerated(file: string): boolean {
     'packages/protocol/src/',
     'packages/kubernetes/src/policy/gen/',
     'packages/cli/src/gen/',
+    'packages/coordinator/src/gen/',
     'packages/initializer/src/gen/',
   ];
   const isPage = /^docs\/reference\/(annotations|cli|environment|errors)\.md$/.test(file);

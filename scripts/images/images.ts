@@ -1,6 +1,8 @@
 /** The images of this project: which program each one has, and what they share. */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { DERIVE_KEY } from '../../packages/coordinator/src/gen/derive-key.ts';
+import { DERIVE_KEY_PATH } from '../../packages/coordinator/src/sealing/snp-device.ts';
 import { packagesOf } from './base-lock.ts';
 import { USER_HOME, USER_ID, type Base } from './base.ts';
 import { bundledPackages } from './bundled.ts';
@@ -70,6 +72,12 @@ const REGISTRY = 'localhost/witan';
 const IMAGE_BYTES_MAX = 60_000_000;
 /** The command line starts here, and keeps here what it has seen of clusters. */
 const CLI_HOME: TarEntry = { path: USER_HOME, mode: 0o700, owner: USER_ID };
+/** In the image, because a Coordinator has nowhere to write an executable. */
+const KEY_PROGRAM: TarEntry = {
+  path: DERIVE_KEY_PATH.slice(1),
+  mode: 0o755,
+  content: Buffer.from(DERIVE_KEY, 'base64'),
+};
 /** `witan quickstart` deploys it. */
 const EXAMPLE = 'deploy/examples/shop.yaml';
 
@@ -143,6 +151,7 @@ async function makeImage(
     ...bundled.flatMap(({ licenceFiles }) => licenceFiles),
     { path: SBOM_PATH, mode: 0o644, content: Buffer.from(sbom) },
     await ownFile(root, 'LICENSE', 'usr/share/doc/witan/LICENSE'),
+    ...(key.endsWith('coordinator') ? [KEY_PROGRAM] : []),
     ...(key === 'cli' ? [CLI_HOME, imageListEntry(from.list), await ownFile(root, EXAMPLE)] : []),
   ];
   const image = assembleImage(name, version, {

@@ -1,20 +1,22 @@
-/** The committed launcher is what its source compiles to. */
+/** The committed executables are what their sources compile to. */
 import { readFileSync } from 'node:fs';
 import { skipUnless } from '@witan/testkit/needs';
-import { expect, it } from 'vitest';
-import { hasLauncherCompiler, LAUNCHER_MODULE } from '../../scripts/build/launcher.ts';
-import { launcherModule, launcherSourceDigest } from '../../scripts/build/launcher.ts';
+import { describe, expect, it } from 'vitest';
+import { hasLauncherCompiler, NATIVE_PROGRAMS } from '../../scripts/build/launcher.ts';
+import { compiledModule, sourceDigest } from '../../scripts/build/launcher.ts';
 
-const committed = readFileSync(LAUNCHER_MODULE, 'utf8');
+describe.each(NATIVE_PROGRAMS)('$name', (program) => {
+  const committed = readFileSync(program.module, 'utf8');
 
-it('the launcher was built after the last change of its source', () => {
-  expect(committed).toContain(launcherSourceDigest());
+  it('was built after the last change of its source', () => {
+    expect(committed).toContain(sourceDigest(program.source));
+  });
+
+  it(
+    'compiles to the committed bytes',
+    skipUnless(hasLauncherCompiler(), 'gcc of Debian 12 is not installed'),
+    () => {
+      expect(compiledModule(program)).toBe(committed);
+    },
+  );
 });
-
-it(
-  'compiling the launcher gives the committed bytes',
-  skipUnless(hasLauncherCompiler(), 'gcc of Debian 12 is not installed'),
-  () => {
-    expect(launcherModule()).toBe(committed);
-  },
-);

@@ -45,6 +45,10 @@ const ERRORS = {
   COORDINATOR_SEALING_ANSWER_UNUSABLE:
     "the sealing service's response does not follow the transit API; check that the address points to Vault or OpenBao",
   COORDINATOR_SEALING_HTTP_STATUS: 'the sealing service returned an unexpected HTTP status',
+  COORDINATOR_SEALING_NO_PROCESSOR_KEY:
+    'the processor gave no derived key; check that the pod has /dev/sev-guest, that the VCEK is enabled and that the firmware was not downgraded, or recover with shares',
+  COORDINATOR_SEALING_OTHER_GUEST:
+    'the seed was wrapped on another processor, or by another build or configuration; return one replica to its previous node, or recover with shares',
   COORDINATOR_SEALING_WRAPPED_MALFORMED:
     'the data is not a seed that this provider wrapped for this cluster; recover with shares',
   COORDINATOR_WIRE_MALFORMED:

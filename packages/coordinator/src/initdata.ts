@@ -34,7 +34,7 @@ import {
   parseFloorKeeperSettings,
   type FloorKeeperSettings,
 } from '@witan/floor-keeper';
-import { nodeCrypto, parseTransitSettings, type TransitSettings } from '@witan/keys';
+import { nodeCrypto, parseSealingSettings, type SealingSettings } from '@witan/keys';
 import {
   INITDATA_BYTES_MAX,
   ManifestError,
@@ -80,8 +80,8 @@ export interface CoordinatorInitdata {
    * without host data or MRCONFIGID refers to this configuration.
    */
   readonly peers: readonly ReferenceValues[];
-  /** The service that wraps the seed for auto-unseal, if any. */
-  readonly sealing?: TransitSettings;
+  /** The provider that wraps the seed for auto-unseal, if any. */
+  readonly sealing?: SealingSettings;
   /** The store for the cluster's rollback-protection checkpoint, if any. */
   readonly floorKeeper?: FloorKeeperSettings;
   /** Who must approve the first manifest; absent: anyone may set it (I12). */
@@ -152,9 +152,9 @@ function readFloorKeeper(value: unknown): FloorKeeperSettings | undefined {
   }
 }
 
-function readSealing(value: unknown): TransitSettings | undefined {
+function readSealing(value: unknown): SealingSettings | undefined {
   if (value === undefined) return undefined;
-  const settings = parseTransitSettings(value);
+  const settings = parseSealingSettings(value);
   if (!('field' in settings)) return settings;
   const { field, expected, found } = settings;
   const path = field === '' ? 'sealing' : `sealing.${field}`;

@@ -9,6 +9,7 @@ import {
   nodeCrypto,
   nodeRandom,
   systemClock,
+  usesProcessorKey,
   type IncarnationIdentity,
 } from '@witan/keys';
 import { rememberingParser, type FloorCheckpoint, type ParseManifest } from '@witan/manifest';
@@ -58,7 +59,9 @@ import { viewOf, type ReplicaView } from './monitoring/view.ts';
 import { attestedPeers } from './peers/attested-peers.ts';
 import { PeerNetwork } from './peers/network.ts';
 import { recoveryPorts } from './recovery/ports.ts';
+import { isRotationDue } from './sealing/rotation-due.ts';
 import { sealingGauges, seedWrappingOf, type SeedWrapping } from './sealing/seed-wrapping.ts';
+import type { KeyDevice } from './sealing/snp-device.ts';
 import { servicesByRole } from './services/by-role.ts';
 import { measured } from './services/measured.ts';
 import { refuseUnlistedMembers } from './services/refusals.ts';
@@ -87,6 +90,7 @@ interface ChannelParts {
 export interface NodeOptions {
   readonly config: CoordinatorConfig;
   readonly evidenceProvider: EvidenceProvider<CoordinatorTee>;
+  readonly keyDevice?: KeyDevice | undefined;
   readonly profile: 'production' | 'development';
   readonly log: EventLog;
   readonly counters: Metrics;
@@ -210,6 +214,7 @@ class Wiring {
     const incarnation = identity.id;
     this.#storage = new SlotStorage({ directory, volume: this.#volume, incarnation, log });
     this.#sealing = seedWrappingOf(initdata.sealing, {
+      ...options,
       earlier: [...directory.earlier],
       scheduler: nodeScheduler,
       onEvent: this.#event,
@@ -238,7 +243,7 @@ class Wiring {
     });
     this.#replica = this.#createReplica(initdata, parseManifest);
     this.#active.follow(this.#replica);
-    const context = this.#createContext(self, parseManifest);
+    const context = this.#createContext(initdata, self, parseManifest);
     this.#services = { ...context, initdata: initdata.bytes, firstOwners };
     this.#observeGauges();
     this.#clocks = new ClockWatch({
@@ -398,7 +403,15 @@ class Wiring {
     });
   }
 
+  #sealingState({ sealing, peers }: CoordinatorInitdata): ReturnType<ServiceContext['sealing']> {
+    const state = this.#sealing?.state();
+    const view = this.#active.settledCluster?.state.machine;
+    if (state === undefined || view === undefined || !usesProcessorKey(sealing)) return state;
+    return { ...state, rotationDue: isRotationDue(view, peers) };
+  }
+
   #createContext(
+    initdata: CoordinatorInitdata,
     self: SelfEvidence,
     parseManifest: ParseManifest,
   ): Omit<ServiceContext, 'initdata'> {
@@ -436,7 +449,7 @@ class Wiring {
       network: this.#network,
       counters: this.#options.counters,
       version: VERSION,
-      sealing: () => this.#sealing?.state(),
+      sealing: () => this.#sealingState(initdata),
       floor: () => this.#floor?.state(),
       raiseFloor: this.#floor?.raise.bind(this.#floor),
       simulatedSelf: self.claims.simulated,

@@ -11,6 +11,7 @@ import { createLogger, Metrics, parseLogLevel, type EventLog } from '@witan/tele
 import type { CoordinatorTee } from './evidence/self.ts';
 import { startNode, type CoordinatorNode } from './node.ts';
 import { openOperators, type Operators } from './monitoring/operators.ts';
+import type { KeyDevice } from './sealing/snp-device.ts';
 
 /** The options of `run`. */
 export interface RunOptions {
@@ -18,6 +19,8 @@ export interface RunOptions {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly evidenceProvider: EvidenceProvider<CoordinatorTee>;
+  /** The source of the processor's derived keys. Default: /dev/sev-guest. */
+  readonly keyDevice?: KeyDevice | undefined;
   /** `production` accepts no development root, whatever initdata or manifest say (I11). */
   readonly profile: 'production' | 'development';
   readonly stdout?: (text: string) => void;
@@ -85,6 +88,7 @@ async function serve(
     const starting = startNode({
       config,
       evidenceProvider: options.evidenceProvider,
+      keyDevice: options.keyDevice,
       profile: options.profile,
       log,
       counters: metrics,

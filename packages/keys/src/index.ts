@@ -128,6 +128,12 @@ export {
   type TransitSettings,
   type VaultLogin,
 } from './transit-settings.ts';
+export {
+  parseSealingSettings,
+  SNP_DERIVED_KEY,
+  usesProcessorKey,
+  type SealingSettings,
+} from './sealing-settings.ts';
 export { isLoginHostReadable } from './login-exposure.ts';
 export {
   certificatePem,

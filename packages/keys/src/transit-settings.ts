@@ -74,7 +74,7 @@ const PATH: Rule = [isPath, 'a path of letters, digits and _.-'];
 const FILE: Rule = [(value) => isText(value, /^\/[^\0]{1,1024}$/), 'an absolute path'];
 
 const RULES: Readonly<Record<string, Rule>> = {
-  provider: [(value) => value === 'vault-transit', 'vault-transit'],
+  provider: [(value) => value === 'vault-transit', 'vault-transit or snp-derived-key'],
   address: [
     (value) => addressesIn(value) !== undefined,
     `https://host[:port], or a list of 1 to ${ADDRESSES_MAX} different ones`,

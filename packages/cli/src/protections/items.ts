@@ -1,7 +1,7 @@
 /** The items of the list of protections that follow from a guest's initdata. */
 import { posix } from 'node:path';
 import { fieldsOf, isObject } from '@witan/core';
-import { isLoginHostReadable, parseTransitSettings } from '@witan/keys';
+import { isLoginHostReadable, parseSealingSettings } from '@witan/keys';
 import {
   coordinatorProblems,
   describeLostWrites,
@@ -52,6 +52,10 @@ export function evidencePortOf(document: Initdata | undefined): readonly Stateme
       'so a server-side request forgery reveals the pod’s secrets',
   );
 }
+
+const PROCESSOR_KEY =
+  'the processors unseal the cluster without owners: the host can start a retired build or ' +
+  'firmware on its old disks, where it decrypts the seed until that is rotated';
 
 const OLD_TDX_KERNEL = 'WITAN_ALLOW_OLD_TDX_KERNEL=true';
 
@@ -121,8 +125,9 @@ export const COORDINATOR_ITEMS: Items<Initdata> = {
     if (settings['sealing'] === undefined) {
       return [['ok', 'no sealing provider: only owners can unseal the cluster']];
     }
-    const sealing = parseTransitSettings(settings['sealing']);
+    const sealing = parseSealingSettings(settings['sealing']);
     if ('field' in sealing) return [['missing', 'the sealing provider is of an unknown kind']];
+    if (!('login' in sealing)) return [['host', PROCESSOR_KEY]];
     const what = `sealing provider ${sealing.addresses.join(', ')}, key ${sealing.key}`;
     return isLoginHostReadable(sealing.login, texts.get('aa.toml'))
       ? [['missing', `${what}: the host can read the login, and decrypt the seed with it`]]

@@ -97,6 +97,11 @@ const EXPOSED: readonly Row[] = [
     'pod VM image',
     'review the image, and compare PCR 4 with witan evidence azure-values',
   ],
+  [
+    'sealing',
+    'auto-unseal by retired builds',
+    'rotate the seed after retiring a build or firmware',
+  ],
   ['secrets', 'Secrets that are not held', 'generate with --hold-secrets'],
   [
     'files',

@@ -1,5 +1,7 @@
 /** Warns signers of an update that loosens a rule, or stops accepting Coordinators. */
 import { isObject } from '@witan/core';
+import { usesProcessorKey } from '@witan/keys';
+import { configurationOf, type Documents } from './documents.ts';
 import { describeDowngrade, loosenedBy } from './downgrades.ts';
 import type { Guests } from './subjects.ts';
 
@@ -8,15 +10,37 @@ const ADVICE =
   'ran it have seen the seed. If it may have been compromised, run witan rotate seed once ' +
   'the update is active, and generate the pods again with --refuse-retired.';
 
+const ROTATE =
+  'WARNING: this update retires Coordinators that use --auto-unseal. The host can still start ' +
+  'them on their old disks, where they decrypt the seed. Once the update is active, run witan ' +
+  'rotate seed prepare, finish the rotation, and generate the pods again with --refuse-retired.';
+
 /** @returns advice for the signer, or nothing */
-export function adviceOn(before: Guests | undefined, after: Guests): readonly string[] {
-  const retired = acceptsAll(after.coordinators, before?.coordinators ?? []) ? [] : [ADVICE];
+export function adviceOn(
+  before: Guests | undefined,
+  after: Guests,
+  documents: Documents,
+): readonly string[] {
+  const advice = before && retiresProcessorKey(before, after, documents) ? ROTATE : ADVICE;
+  const retired = acceptsAll(after.coordinators, before?.coordinators ?? []) ? [] : [advice];
   const generation = after.allowQuorumLossAtGeneration;
   return [
     ...(before === undefined ? [] : loosenedBy(before, after).map(describeDowngrade)),
     ...retired,
     ...(generation === undefined ? [] : [quorumWarning(generation)]),
   ];
+}
+
+/** Whether an update retires Coordinators that can unwrap the seed by themselves (I12). */
+export function retiresProcessorKey(before: Guests, after: Guests, documents: Documents): boolean {
+  const usesKey = (values: Guests['coordinators'][number]): boolean | undefined => {
+    const settings = documents.get(configurationOf(values))?.settings;
+    return settings && usesProcessorKey(settings['sealing']);
+  };
+  // Coordinators whose initdata is unknown are assumed to be like their successors.
+  return before.coordinators
+    .filter((values) => !acceptsAll(after.coordinators, [values]))
+    .some((values) => usesKey(values) ?? after.coordinators.some(usesKey));
 }
 
 function quorumWarning(generation: number): string {

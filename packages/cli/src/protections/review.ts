@@ -59,7 +59,7 @@ export function reviewOfUpdate(
     items: itemsOf(after, documents, before),
     changes: changesOf(before, after, documents),
     calls: changedCalls(before?.mesh, after.mesh),
-    advice: [...adviceOn(before, after), ...adviceOnVolumes(before, after)],
+    advice: [...adviceOn(before, after, documents), ...adviceOnVolumes(before, after)],
     proposal: before === undefined ? 'first' : 'update',
   };
 }

@@ -119,6 +119,8 @@ export interface SealingView {
   readonly tokenEndsAtMs?: number;
   /** Whether the replica renews or replaces its token before it expires. */
   readonly renewsToken: boolean;
+  /** Present if a retired build may be able to unwrap the active seed with its processor's key. */
+  readonly rotationDue?: true;
   /** Code of the last error; absent if a request has succeeded since. */
   readonly failure?: string;
 }
@@ -233,6 +235,7 @@ function sealingView(wire: SealingStatus): SealingView {
   return {
     provider: plain(wire.provider),
     renewsToken,
+    ...(wire.rotationDue && { rotationDue: true }),
     ...(succeededAtMs === 0n ? {} : { succeededAtMs: Number(succeededAtMs) }),
     ...(tokenEndsAtMs === 0n ? {} : { tokenEndsAtMs: Number(tokenEndsAtMs) }),
     ...(failure === '' ? {} : { failure: plain(failure) }),

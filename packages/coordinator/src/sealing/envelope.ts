@@ -1,5 +1,5 @@
 /**
- * Auto-unseal: an external service lets a cluster recover from a total loss without its owners.
+ * Auto-unseal: a sealing provider lets a cluster recover from a total loss without its owners.
  * Only the measured configuration can name a provider, so the host can neither enable one nor
  * redirect it.
  *
@@ -75,7 +75,7 @@ export interface SealingProvider extends ProviderBase {
   unwrap(wrapped: Uint8Array, binding: SealingBinding): Promise<Seed>;
 }
 
-/** Encrypts 32-byte keys at an external service. Decryption requires the same context. */
+/** Encrypts 32-byte keys, in a service or a processor. Decryption requires the same context. */
 export interface KeyWrapper extends ProviderBase {
   /** @returns text that `decrypt` takes, of at most 4 KiB */
   encrypt(key: Uint8Array, context: Uint8Array): Promise<string>;

@@ -4,11 +4,12 @@
  * recovery.
  */
 import { explainError, backoffMs, type ClusterId } from '@witan/core';
-import { seedFromBytes, type TransitSettings } from '@witan/keys';
+import { seedFromBytes, type SealingSettings } from '@witan/keys';
 import { activeSeedOf, type HeldSeed, type Scheduler, type SeedBundle } from '@witan/replica';
 import type { GaugeValues } from '@witan/telemetry';
 import type { DiskMetadataWriter } from '../storage/disk-metadata-writer.ts';
 import { envelopeProvider, type ProviderState, type SealingProvider } from './envelope.ts';
+import { SnpDerivedKey, type SnpDerivedKeyOptions } from './snp-derived-key.ts';
 import {
   SEED_LABEL,
   UnwrappedSeeds,
@@ -40,6 +41,8 @@ export interface ClusterToWrap {
 /** A provider's name and status. */
 export interface SealingState extends ProviderState {
   readonly provider: string;
+  /** See rotation-due.ts. */
+  readonly rotationDue?: boolean;
 }
 
 /** The provider's metrics; empty if there is no provider. */
@@ -57,11 +60,13 @@ export function sealingGauges(state: SealingState | undefined): GaugeValues {
 
 /** Sets up the provider that the measured configuration names, if any. */
 export function seedWrappingOf(
-  settings: TransitSettings | undefined,
-  options: Omit<SeedWrappingOptions, 'provider'>,
+  settings: SealingSettings | undefined,
+  options: Omit<SeedWrappingOptions, 'provider'> & SnpDerivedKeyOptions,
 ): SeedWrapping | undefined {
   if (settings === undefined) return undefined;
-  const provider = envelopeProvider(vaultTransit(settings, options));
+  const provider = envelopeProvider(
+    'login' in settings ? vaultTransit(settings, options) : new SnpDerivedKey(options),
+  );
   return new SeedWrapping({ ...options, provider });
 }
 

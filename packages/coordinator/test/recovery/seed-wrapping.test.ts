@@ -11,6 +11,7 @@ import {
   slotName,
   utf8,
 } from '@witan/core';
+import { createGuestProvider } from '@witan/evidence';
 import { SealingGenerations, createSeed, type Seed } from '@witan/keys';
 import { VirtualScheduler } from '@witan/testkit';
 import { CoordinatorError } from '../../src/errors.ts';
@@ -279,7 +280,12 @@ describe('the measured configuration', () => {
       );
     expect(of(undefined).sealing).toBeUndefined();
     const { scheduler } = world();
-    const options = { earlier: [], scheduler, onEvent: (): void => undefined };
+    const options = {
+      earlier: [],
+      scheduler,
+      evidenceProvider: createGuestProvider({ accept: ['snp'] }),
+      onEvent: (): void => undefined,
+    };
     expect(seedWrappingOf(undefined, options)).toBeUndefined();
     expect(() => of({ provider: 'vault-transit', address: 'http://vault' })).toThrow(
       expect.objectContaining({

@@ -12,7 +12,11 @@ import { STATE_DIRECTORY, STATE_VOLUME } from '../inject/volumes/encrypted-volum
 import { CONTENTS_DIRECTORY, HOST_DIRECTORY, INITDATA_DIRECTORY } from '../inject/initializer.ts';
 import { SIMULATED_DIRECTORY } from '../inject/initializer.ts';
 import { READY_FILE, SOCKET } from '../inject/renewer.ts';
-import { CREDENTIALS_DIRECTORY, SERVICE_ACCOUNT_TOKEN } from '../install/settings.ts';
+import {
+  CREDENTIALS_DIRECTORY,
+  SERVICE_ACCOUNT_TOKEN,
+  SEV_GUEST_DEVICE,
+} from '../install/settings.ts';
 import { CONTAINER as COORDINATOR_NAME, DATA_DIRECTORY } from '../install/stateful-set.ts';
 import { COPIER_NAME, INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../objects/names.ts';
 import { OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
@@ -126,6 +130,7 @@ const COORDINATOR: Role = {
   fromHost: ['WITAN_SLOT'],
   mayMount: (path, mount) =>
     isEvidenceMount(path, mount) ||
+    (path === SEV_GUEST_DEVICE && mount.source === path) ||
     (path === DATA_DIRECTORY && mount.memory !== undefined) ||
     [CREDENTIALS_DIRECTORY, posix.dirname(SERVICE_ACCOUNT_TOKEN)].includes(path),
 };

@@ -100,6 +100,8 @@ export const OPERATORS_PORT = 7071;
 export const SERVICE_ACCOUNT_TOKEN: string = '/var/run/secrets/kubernetes.io/serviceaccount/token';
 /** Mount path of the Secret with the sealing provider's credentials, if it needs any. */
 export const CREDENTIALS_DIRECTORY: string = '/run/witan';
+/** The guest's device that derives the processor's keys. */
+export const SEV_GUEST_DEVICE: string = '/dev/sev-guest';
 /** Secret with the keys of simulated hardware. */
 export const SIMULATED_SECRET: string = 'witan-simulated-tee';
 /** Runtime class of pods on simulated hardware. */

@@ -25,6 +25,7 @@ import {
   isOnAzure,
   OPERATORS_PORT,
   SERVICE_ACCOUNT_TOKEN,
+  SEV_GUEST_DEVICE,
   SIMULATED_RUNTIME,
   SIMULATED_SECRET,
   selectorOf,
@@ -52,6 +53,7 @@ export const DATA_DIRECTORY = '/var/lib/witan';
 const INITDATA_VOLUME = 'witan-initdata';
 const INITDATA_DIRECTORY = '/run/witan-initdata';
 const CREDENTIALS_VOLUME = 'witan-credentials';
+const DEVICE_VOLUME = 'witan-sev-guest';
 const SIMULATED_VOLUME = 'witan-simulated';
 const SIMULATED_DIRECTORY = '/run/witan-simulated';
 /** Kata never shares paths under /sys from the host, so this is the guest's own configfs. */
@@ -250,16 +252,25 @@ function fieldRef(fieldPath: string): Fields {
 }
 
 /**
- * Volumes and mounts for logging in to the sealing provider. They come first in both lists, because
+ * Volumes and mounts for access to the sealing provider. They come first in both lists, because
  * kustomize prepends the items that a patch adds.
  */
 export function credentials({
   name,
+  tee,
+  sealing,
   credentialFile,
-}: Pick<InstallSettings, 'name' | 'credentialFile'>): {
+}: Pick<InstallSettings, 'name' | 'tee' | 'sealing' | 'credentialFile'>): {
   readonly volumes: readonly Fields[];
   readonly volumeMounts: readonly Fields[];
 } {
+  if (tee === 'snp' && sealing?.['provider'] === 'snp-derived-key') {
+    // Like configfs, Kata mounts this path from the guest.
+    return {
+      volumes: [{ name: DEVICE_VOLUME, hostPath: { path: SEV_GUEST_DEVICE } }],
+      volumeMounts: [{ name: DEVICE_VOLUME, mountPath: SEV_GUEST_DEVICE }],
+    };
+  }
   if (credentialFile === undefined) return { volumes: [], volumeMounts: [] };
   const token = { path: posix.basename(credentialFile), expirationSeconds: TOKEN_SECONDS };
   const source =

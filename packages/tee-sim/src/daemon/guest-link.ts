@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream';
 import { GPU_DEVICES_MAX } from '@witan/attestation';
 import { TeeSimError } from '../errors.ts';
 import type { SimulatedGpus } from '../hardware/gpus.ts';
+import { KEY_REQUEST_BYTES, type KeyRequests } from '../hardware/key-requests.ts';
 import type { TsmResult, TsmTree } from '../hardware/tsm-tree.ts';
 import { VTPM_NONCE_BYTES_MAX, type Vtpm } from '../hardware/vtpm.ts';
 import { FieldReader } from '../wire/fields.ts';
@@ -28,6 +29,7 @@ export interface LinkedHardware {
   readonly endorsements: () => Readonly<Record<string, Uint8Array>>;
   readonly gpus: SimulatedGpus;
   readonly vtpm?: Vtpm;
+  readonly keys?: KeyRequests;
 }
 
 /** Serves until either end closes. */
@@ -56,7 +58,7 @@ export function serveGuestLink(link: Duplex, hardware: LinkedHardware): void {
 /** @returns undefined for a malformed request */
 function answerTo(
   line: string,
-  { tree, endorsements, gpus, vtpm }: LinkedHardware,
+  { tree, endorsements, gpus, vtpm, keys }: LinkedHardware,
 ): LinkAnswer | undefined {
   const object = parseObject(line);
   if (object === undefined) return undefined;
@@ -75,6 +77,12 @@ function answerTo(
       const nonce = reader.bytes('nonce', VTPM_NONCE_BYTES_MAX);
       reader.end();
       return vtpm && { kind: 'data', data: toLinkText(vtpm(nonce)) };
+    }
+    if (op === 'key') {
+      const request = reader.bytes('request', KEY_REQUEST_BYTES);
+      reader.end();
+      if (keys === undefined) return { kind: 'errno', errno: 'ENOENT' };
+      return { kind: 'data', data: toLinkText(keys(request)) };
     }
     if (op === 'gpus') {
       const nonce = reader.bytes('nonce', 32);

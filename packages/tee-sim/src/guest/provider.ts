@@ -2,6 +2,7 @@
  * Evidence in a simulated guest: the unmodified attester provider, on a file system that the
  * simulated hardware serves.
  */
+import { existsSync } from 'node:fs';
 import type { EvidenceKind } from '@witan/attestation';
 import { createTsmProvider, createVtpmProvider, isOnAzure } from '@witan/evidence';
 import type { EvidenceProvider, TsmFileSystem, TsmKind, TsmProviderOptions } from '@witan/evidence';
@@ -13,6 +14,8 @@ import { errnoError, withinLimit } from '../wire/errno.ts';
 import { fromLinkText, toLinkText, TSM_FD_VARIABLE, type LinkAnswer } from '../wire/guest-link.ts';
 import { hardwareLink, type HardwareLink } from './hardware-link.ts';
 import { providerOf, withEndorsements, type NamedEndorsements } from '../hardware/endorsed.ts';
+
+const KEY_DEVICE = '/dev/sev-guest';
 
 /**
  * The guest's /sys/kernel/config/tsm/report, as `createTsmProvider` expects it.
@@ -101,6 +104,24 @@ export function simulatedGpuProvider(
     if (isInPod(env)) return (await (launched ??= podHardware(program, env))).gpus(nonce, count);
     const answer = await hardwareLink(env).request({ op: 'gpus', nonce: toLinkText(nonce), count });
     if (answer.kind !== 'data') throw unexpected();
+    return fromLinkText(answer.data);
+  };
+}
+
+/** Derives a measured program's keys. Undefined in a pod that has a device for that. */
+export function simulatedKeyDevice(
+  program: string,
+  env: NodeJS.ProcessEnv = process.env,
+): ((request: Uint8Array) => Promise<Uint8Array>) | undefined {
+  if (isInPod(env) && existsSync(KEY_DEVICE)) return undefined;
+  return async (request) => {
+    if (isInPod(env)) {
+      const { keys } = await podHardware(program, env);
+      if (keys === undefined) throw errnoError(KEY_DEVICE, 'ENOENT');
+      return keys(request);
+    }
+    const answer = await hardwareLink(env).request({ op: 'key', request: toLinkText(request) });
+    if (answer.kind !== 'data') throw failure(answer, KEY_DEVICE);
     return fromLinkText(answer.data);
   };
 }

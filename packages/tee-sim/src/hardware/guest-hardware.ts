@@ -6,6 +6,7 @@ import type { NamedEndorsements } from './endorsed.ts';
 import type { SnpCollateralPlan, TdxCollateralPlan } from './collateral.ts';
 import { simulatedGpus, type SimulatedGpus } from './gpus.ts';
 import type { SimulatedHost } from './host.ts';
+import type { KeyRequests } from './key-requests.ts';
 import { snpGuest, type ReportMaker } from './reports.ts';
 import type { SnpOverrides } from './snp-overrides.ts';
 import { tdxGuest } from './tdx-guest.ts';
@@ -50,6 +51,8 @@ export interface GuestHardware {
   /** Only guests on Azure have one, and their tree has no provider. */
   readonly vtpm?: Vtpm;
   readonly tree: TsmTree;
+  /** Only SEV-SNP guests without a paravisor can derive keys. */
+  readonly keys?: KeyRequests;
   readonly endorsements: () => NamedEndorsements;
   /** Only SEV-SNP guests have any. */
   readonly gpus: SimulatedGpus;
@@ -117,9 +120,15 @@ export function guestHardware(
     reportId: new Uint8Array(randomBytes(32)),
     chip,
   };
-  const { makeReport, endorsements } = snpGuest(host.snp(product), identity, overrides, collateral);
+  const { makeReport, endorsements, keys } = snpGuest(
+    host.snp(product),
+    identity,
+    overrides,
+    collateral,
+  );
   return {
     tee: 'snp',
+    keys,
     tree: new TsmTree({ privlevelFloor: overrides.vmpl ?? 0, makeReport, faults }),
     endorsements: () => ({ ...endorsements() }),
     gpus: simulatedGpus(host.snp(product).hierarchy),

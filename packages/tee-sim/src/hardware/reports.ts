@@ -10,6 +10,7 @@ import { certificateTable } from './certificate-table.ts';
 import type { Chips } from './chips.ts';
 import type { SnpCollateralPlan, SnpPart } from './collateral.ts';
 import type { SnpHost } from './host.ts';
+import { keyRequests, type KeyRequests } from './key-requests.ts';
 import { PLATFORMS } from './products.ts';
 import type { SnpOverrides } from './snp-overrides.ts';
 
@@ -28,6 +29,7 @@ export interface GuestIdentity {
 /** The hardware behind one SEV-SNP guest. */
 export interface SnpGuest {
   readonly makeReport: ReportMaker;
+  readonly keys: KeyRequests;
   /**
    * Endorsements from the key distribution service, in addition to the host's certificate table.
    */
@@ -68,6 +70,7 @@ export function snpGuest(
         ark: hierarchy.rootCertificate,
       });
   return {
+    keys: keyRequests(hierarchy.chipSecret, template, overrides.keyStatus),
     makeReport: (reportData, vmpl) => {
       const unsigned: SnpReport = { ...template, reportData, vmpl };
       const signature = sign('sha384', signedRangeOf(serializeSnpReport(unsigned)), {

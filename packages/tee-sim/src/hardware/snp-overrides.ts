@@ -30,6 +30,8 @@ export interface SnpOverrides {
   readonly launchMitigations?: bigint;
   readonly currentMitigations?: bigint;
   readonly reportIdMigrationAgent?: Uint8Array;
+  /** The status with which the firmware refuses to derive keys. Default: it derives them. */
+  readonly keyStatus?: number;
   /** Forged: needs `--allow-overrides`. */
   readonly measurement?: Uint8Array;
   /** Forged: needs `--allow-overrides`. */
@@ -70,6 +72,7 @@ export const SNP_OVERRIDES: FieldTable<SnpOverrides> = {
   launchMitigations: { form: U64 },
   currentMitigations: { form: U64 },
   reportIdMigrationAgent: { form: bytes(32) },
+  keyStatus: { form: U32 },
   measurement: { form: bytes(48), forged: true },
   hostData: { form: bytes(32), forged: true },
   reportId: { form: bytes(32), forged: true },

@@ -20,6 +20,7 @@ export type LinkRequest =
   | { readonly op: 'mkdir' | 'rmdir' | 'read'; readonly path: string }
   | { readonly op: 'write'; readonly path: string; readonly data: string }
   | { readonly op: 'gpus'; readonly nonce: string; readonly count: number }
+  | { readonly op: 'key'; readonly request: string }
   | { readonly op: 'vtpm'; readonly nonce: string }
   | { readonly op: 'endorsements' };
 

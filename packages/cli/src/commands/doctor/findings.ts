@@ -69,6 +69,7 @@ export function findingsOf(
     ...(statuses.length === empty.length ? [] : [quorumOf(statuses), versionsOf(statuses)]),
     ...statuses.flatMap((status) => clockOf(status, nowMs)),
     ...statuses.flatMap(servicesOf),
+    ...(statuses.some(({ sealing }) => sealing?.rotationDue) ? [ROTATION_DUE] : []),
     ...statuses.flatMap(volumeOf),
     ...statuses.flatMap(restrictionOf),
     ...limitFindings(statuses),
@@ -239,6 +240,13 @@ function clockOf({ slot, mark }: ReplicaStatus, nowMs: number): readonly Finding
   const next = 'synchronize both with NTP: certificates and approvals use the leader’s clock';
   return [{ check: 'clock', state: 'warning', found, next }];
 }
+
+const ROTATION_DUE: Finding = {
+  check: 'services',
+  state: 'warning',
+  found: 'a retired Coordinator build may still decrypt the seed with its processor’s key',
+  next: 'rotate the seed; see docs/operate/processor-key.md#retire-a-build-or-firmware',
+};
 
 /** Checks the services needed to recover from a total loss. */
 function servicesOf({ slot, sealing, floorKeeper }: ReplicaStatus): readonly Finding[] {

@@ -63,6 +63,10 @@ export const COORDINATOR_SETTINGS: Flags = {
   ...VENDOR_NETWORK,
   '--no-endorsements-offline': 'let them download endorsements again in an upgrade',
   '--settings <file>': 'JSON file with the sealing provider, floor keeper, aa.toml and cdh.toml',
+  '--auto-unseal':
+    'recover from a power cut without owners, with the SEV-SNP processors’ keys; without a ' +
+    'floor keeper, the host can then unseal old disks',
+  '--no-auto-unseal': 'stop using the processors’ keys in an upgrade',
   '--key-broker': 'serve registry credentials and image keys to attested guests',
   '--no-key-broker': 'disable the key broker in an upgrade',
   '--kubernetes <version>': `oldest Kubernetes version to support (default: 1.${KUBERNETES_MINOR})`,

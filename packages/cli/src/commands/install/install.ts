@@ -4,6 +4,7 @@
  */
 import { dirname, isAbsolute, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { usesProcessorKey } from '@witan/keys';
 import {
   helmChart,
   installation,
@@ -38,6 +39,7 @@ import {
   totalLossWarning,
   type AzureOptions,
 } from './azure.ts';
+import { powerCutNote, withAutoUnseal } from './auto-unseal.ts';
 import { checkGuestPull } from './guest-pull.ts';
 import { coordinatorImage, readMeasuredImages, readWorkloadImages } from './images.ts';
 import {
@@ -79,6 +81,7 @@ export interface InstallOptions
   readonly image?: string;
   readonly referenceValues: string;
   readonly settings?: string;
+  readonly autoUnseal?: boolean;
   readonly upgradeFrom?: string;
   readonly simulatedKeys?: string;
   readonly kustomize?: string;
@@ -165,7 +168,8 @@ export async function resolveInstallation(
   }
   const registry = recorded.registry === '' ? undefined : recorded.registry;
   const image = options.image ?? (await coordinatorImage(context, tee, registry));
-  const services = await servicesOf(options, inUse);
+  const given = await servicesOf(options, inUse);
+  const services = withAutoUnseal(options.autoUnseal, tee, given, inUse?.services);
   const firstOwners = await firstOwnersFor(options, inUse?.firstOwners);
   const risks = checkRisks(options, tee, services) + warnWithoutOwners(firstOwners);
   const hardware = await hardwareOf(options, tee, simulatedTee, inUse, keptImages);
@@ -194,7 +198,7 @@ export async function resolveInstallation(
   const notes = [
     weakValues(hardware),
     risks,
-    isOnAzure(tee) ? totalLossWarning(plain.name) : '',
+    isOnAzure(tee) ? totalLossWarning(plain.name) : powerCutNote(tee, services),
     checkGuestPull(settings),
     inUse === undefined ? '' : describeNetworkChanges(inUse.options.network, network),
     isSimulated ? SIMULATED_WARNING : '',
@@ -389,7 +393,8 @@ function rootsOf({ coordinatorValues }: MeasuredImages): readonly string[] {
 
 /** Reports the settings that an upgrade inherited. */
 function inherited({ settings, upgradeFrom }: InstallOptions, services: Services): string {
-  const names = Object.keys(settingsOf(services)).join(' and ');
+  const sealing = usesProcessorKey(services.sealing) ? undefined : services.sealing;
+  const names = Object.keys(settingsOf({ ...services, sealing })).join(' and ');
   if (settings !== undefined || names === '') return '';
   return `Kept from ${upgradeFrom ?? ''}: ${names}. Pass --settings to change them.\n`;
 }

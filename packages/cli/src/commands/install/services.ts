@@ -5,7 +5,7 @@
 import { posix } from 'node:path';
 import { isObject } from '@witan/core';
 import { FloorKeeperError, parseFloorKeeperSettings } from '@witan/floor-keeper';
-import { parseTransitSettings, type VaultLogin } from '@witan/keys';
+import { parseSealingSettings, type VaultLogin } from '@witan/keys';
 import {
   CREDENTIALS_DIRECTORY,
   SERVICE_ACCOUNT_TOKEN,
@@ -115,11 +115,12 @@ function keeperIn(value: unknown, refuse: Refuse): InstallSettings['floorKeeper'
 }
 
 function sealingIn(value: unknown, refuse: Refuse): Omit<Services, 'floorKeeper'> {
-  const parsed = parseTransitSettings(value);
+  const parsed = parseSealingSettings(value);
   if ('field' in parsed) {
     throw refuse(placeOf('sealing', parsed.field), parsed.expected, parsed.found);
   }
   const sealing = value as InstallSettings['sealing'];
+  if (!('login' in parsed)) return { sealing };
   const [field, file] = fileOf(parsed.login);
   if (file === undefined) return { sealing };
   // Pods have no other files that could hold a credential.

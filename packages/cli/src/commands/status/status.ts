@@ -106,6 +106,7 @@ function describeSealing(sealing: SealingView): string {
     succeededAtMs === undefined ? 'no response yet' : `last answer ${isoTime(succeededAtMs)}`,
     ...(tokenEndsAtMs === undefined ? [] : [`token ends ${isoTime(tokenEndsAtMs)} ${next}`]),
     ...(failure === undefined ? [] : [`fails with ${failure}`]),
+    ...(sealing.rotationDue ? ['a build was retired, so rotate the seed'] : []),
   ];
   return `Sealing provider ${provider}: ${parts.join('; ')}.`;
 }

@@ -33,6 +33,7 @@ import {
   type Documents,
 } from '../../protections/documents.ts';
 import { loosenedBy, refuseDowngrades } from '../../protections/downgrades.ts';
+import { retiresProcessorKey } from '../../protections/retired.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { fetchValues, publishValues } from '../../workspace/published.ts';
 import { clusterOptionsIn, openWorkspace, type Workspace } from '../../workspace/workspace.ts';
@@ -87,6 +88,9 @@ interface Step {
 }
 
 const POLL_INTERVAL_MS = 250;
+const ROTATE_NEXT =
+  'The old Coordinators can decrypt the seed on their disks until you rotate it.\n' +
+  'Next: witan rotate seed prepare\n';
 
 /** @throws CliError CLI_UPGRADE_WAITING, CLI_UPGRADE_BLOCKED, and those of the steps */
 export async function upgrade(
@@ -150,9 +154,11 @@ export async function upgrade(
   }
   await forgetReplaced(options.referenceValues);
   const path = await finish(job, workspace, directories);
+  const after = withoutReplaced(withTarget(manifest, target), target);
   const text =
     `${replicas} Coordinators run ${image}.\n` +
-    `The active manifest is in ${path}. Use it for the next witan generate --keep.\n`;
+    `The active manifest is in ${path}. Use it for the next witan generate --keep.\n` +
+    (retiresProcessorKey(manifest, after, documents) ? ROTATE_NEXT : '');
   printer.result<'Upgrade' | 'Scale'>({ ...result, manifest: path }, text);
 }
 

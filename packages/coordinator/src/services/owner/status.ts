@@ -118,9 +118,17 @@ function sealingToWire({
   tokenEndsAtMs = unixMillis(0),
   failure = '',
   renewsToken = false,
+  rotationDue = false,
 }: SealingState): MessageInitShape<typeof SealingStatusSchema> {
   const [succeeded, ends] = [BigInt(succeededAtMs), BigInt(tokenEndsAtMs)];
-  return { provider, succeededAtMs: succeeded, tokenEndsAtMs: ends, failure, renewsToken };
+  return {
+    provider,
+    succeededAtMs: succeeded,
+    tokenEndsAtMs: ends,
+    failure,
+    renewsToken,
+    rotationDue,
+  };
 }
 
 function floorToWire({

@@ -1024,6 +1024,13 @@ export declare type SealingStatus = Message<"witan.user.v1.SealingStatus"> & {
    * @generated from field: bool renews_token = 5;
    */
   renewsToken: boolean;
+
+  /**
+   * Whether a retired build may be able to unwrap the active seed with its processor's key.
+   *
+   * @generated from field: bool rotation_due = 6;
+   */
+  rotationDue: boolean;
 };
 
 /**
