@@ -123,6 +123,7 @@ test('an image starts its program under the pinned Node as an ordinary user', as
     '/lib/libc.so.6',
     '/opt/witan/dist/bin/coordinator.js',
     '/opt/witan/dist/package.json',
+    '/opt/witan/libexec/derive-key',
     '/usr/local/bin/node',
     '/usr/share/doc/pino/LICENSE',
     '/usr/share/doc/witan/LICENSE',

@@ -37,6 +37,7 @@ export async function installCoordinators(
   namespace: string,
   replicas: number,
   tee: 'snp' | 'az-snp' = 'snp',
+  options: readonly string[] = [],
 ): Promise<Owner> {
   const { registry } = await clusterOf(rig);
   process.env['WITAN_IMAGE_MIRROR'] = `registry.example.com=${REGISTRY_URL}`;
@@ -67,6 +68,7 @@ export async function installCoordinators(
       `--replicas=${replicas}`,
       `--reference-values-from=${values}`,
       `--owner=${owner.keyFile.replace('.key.', '.pub.')}`,
+      ...options,
     ]);
     await cluster.create();
     await cluster.apply(tee === 'snp' ? withoutBlockDevice(owner, yaml) : yaml);

@@ -118,6 +118,7 @@ const CASES: readonly (readonly [string, InstallSettings])[] = [
   ['tdx', { ...SETTINGS, ...REAL, tee: 'tdx', storageClass: undefined }],
   ['simulated', { ...SETTINGS, credentialFile: SERVICE_ACCOUNT_TOKEN }],
   ['snp', { ...SETTINGS, ...REAL, tee: 'snp', credentialFile: '/run/witan/token' }],
+  ['snp', { ...SETTINGS, ...REAL, tee: 'snp', sealing: { provider: 'snp-derived-key' } }],
   [
     'snp',
     {
@@ -147,6 +148,7 @@ describe.each(CASES)('an installation on %s', (tee, settings) => {
       kind: 'Coordinator',
       slots: ['witan-0', 'witan-1', 'witan-2', 'witan-3', 'witan-4'],
       peers: settings.peers,
+      sealing: settings.sealing,
       ...(tee === 'simulated' ? { developmentRoots: settings.developmentRoots } : {}),
     });
     expect(texts.get('policy.json')).toContain(IMAGE);

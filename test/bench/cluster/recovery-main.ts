@@ -10,6 +10,7 @@ import { parseArgs } from 'node:util';
 import { startDeployment, type Deployment } from '../../../packages/devcluster/src/deployment.ts';
 import {
   clientOf,
+  runInitializer,
   waitForStatuses,
   waitUntilServing,
 } from '../../../packages/devcluster/src/harness.ts';
@@ -18,12 +19,15 @@ import { measureLargeState, STATE_MIB_MAX } from './large-state.ts';
 import { figure, tellFigures, type Figure } from './measure.ts';
 import { logged, swapOf, type LogLine } from './logged.ts';
 
-const USAGE = `Usage: npm run bench -- recovery [--runs N] [--json]
+const USAGE = `Usage: npm run bench -- recovery [--auto-unseal] [--runs N] [--json]
        npm run bench -- recovery --state SIZE [--slots N] [--json]
 
 Time from the start of a killed replica's successor to its vote, from the last share to an answer
 after all replicas were lost at once, and the resident memory of idle replicas. Medians of several
 runs; for figures to rely on at least 20. Exit code 1 if a target is missed.
+
+With --auto-unseal the replicas use their processors' keys and all lose power: the time from the
+last one's start until a new pod has its certificate.
 
 With --state a cluster of that many slots (default 5) grows a state of that size (up to
 ${STATE_MIB_MAX} MiB) and goes through updates, a follower that comes back and one without its disk:
@@ -37,6 +41,7 @@ const RUNS_DEFAULT = '20';
 const SLOTS_DEFAULT = '5';
 const RESTART_MS_MAX = 2_000;
 const OPEN_MS_MAX = 5_000;
+const UNATTENDED_MS_MAX = 10_000;
 const IDLE_MIB_MAX = 120;
 /** Until what a start has left behind is collected. */
 const IDLE_MS = 5_000;
@@ -132,10 +137,45 @@ async function measure({ runs, progress }: Settings): Promise<readonly Figure[]>
   ];
 }
 
+async function measureUnattended({ runs, progress }: Settings): Promise<readonly Figure[]> {
+  const directory = await mkdtemp(join(tmpdir(), 'witan-bench-'));
+  const deployment = await startDeployment(directory, { sealing: { provider: 'snp-derived-key' } });
+  const { cluster } = deployment;
+  const pod = { initdata: await deployment.initdata('orders'), endpoints: cluster.endpoints };
+  const times: number[] = [];
+  try {
+    let startedMs = 0;
+    for (let run = 1; run <= runs; run += 1) {
+      await logged(cluster, ({ msg }) => msg === 'seed wrapped', startedMs);
+      await waitUntilServing(cluster);
+      await Promise.all(cluster.slots.map(({ slot }) => cluster.killSlot(slot)));
+      for (const { slot } of cluster.slots) {
+        startedMs = Date.now();
+        await cluster.startSlot(slot);
+      }
+      const name = `pod-${run}`;
+      const { exit, log } = await runInitializer(cluster, {
+        ...pod,
+        name,
+        output: join(directory, name),
+      });
+      if (exit.exitCode !== 0) throw new Error(`the pod got no certificate: ${log}`);
+      times.push(Date.now() - startedMs);
+      progress(`run ${run} of ${runs}: a certificate after ${times.at(-1)} ms\n`);
+    }
+  } finally {
+    await cluster.shutdown();
+    await rm(directory, { recursive: true, force: true });
+  }
+  const name = 'power cut, from the last start to a certificate';
+  return [figure(name, 'ms', 'lower', times, UNATTENDED_MS_MAX)];
+}
+
 async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       runs: { type: 'string' },
+      'auto-unseal': { type: 'boolean' },
       state: { type: 'string' },
       slots: { type: 'string' },
       json: { type: 'boolean' },
@@ -163,7 +203,7 @@ async function main(): Promise<number> {
   const figures =
     stateMiB > 0
       ? await measureLargeState({ stateMiB, slotCount, progress })
-      : await measure({ runs, progress });
+      : await (values['auto-unseal'] === true ? measureUnattended : measure)({ runs, progress });
   return tellFigures(figures, values.json);
 }
 

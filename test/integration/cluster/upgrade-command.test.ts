@@ -152,6 +152,7 @@ beforeAll(async () => {
   await witan(
     0,
     'install',
+    '--auto-unseal',
     '--tee',
     'snp',
     '--reference-values-from',
@@ -207,12 +208,14 @@ it('scales up as the owners approve, and keeps the pods and all other settings',
   }
   expect(await change(6, ...scale)).toContain('safe to apply');
   const yaml = await readFile(path('work', 'coordinators.yaml'), 'utf8');
-  for (const kept of [IMAGE, 'storage: 9Gi', 'key: by-hand', 'replicas: 5'])
+  for (const kept of [IMAGE, 'storage: 9Gi', 'key: by-hand', 'replicas: 5', '/dev/sev-guest'])
     expect(yaml).toContain(kept);
 
   await roll(5);
   // Either command finishes a change that the other one began.
-  expect(await change(0, 'upgrade', ...both())).toMatch(/^Verified/m);
+  const finished = await change(0, 'upgrade', ...both());
+  expect(finished).toMatch(/^Verified[^]*^Next: witan rotate seed prepare/m);
+  expect(finished).not.toContain('has another mount');
   const { coordinators, workloads } = await read('work', 'manifest.json');
   expect(coordinators).toEqual((await read('values.json')).coordinators);
   expect(coordinators).toHaveLength(1);

@@ -12,6 +12,7 @@ import { checkScenario, guideScenario } from './check.ts';
 import { closedGuestScenario } from './closed-guest.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
 import { peerPodsScenario } from './peer-pods.ts';
+import { powerCutScenario } from './power-cut.ts';
 import { secretUsesScenario } from './secret-uses.ts';
 import { shopScenario } from './shop.ts';
 
@@ -32,4 +33,6 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'vm-postgres': postgresScenario,
   'vm-check-volume': checkVolumeScenario,
   'vm-helm': helmScenario,
+  // Last, because it covers the node's /dev.
+  'power-cut': powerCutScenario,
 };

@@ -5,7 +5,7 @@ import { deaths, foundings } from './deaths.ts';
 import { disks, hostDisks } from './disks.ts';
 import { fullDisk } from './full-disk.ts';
 import { impostors } from './impostors.ts';
-import { majorityGone, powerLoss, totalLoss } from './losses.ts';
+import { autoUnseal, majorityGone, powerLoss, totalLoss } from './losses.ts';
 import { freshMajority, oldMajority } from './majorities.ts';
 import { badLinks, partitions, slowLinks, vendorAway } from './network.ts';
 import { drains, evictions, nodes } from './nodes.ts';
@@ -32,6 +32,7 @@ export const SCENARIOS: readonly Scenario[] = [
   freshMajority,
   totalLoss,
   powerLoss,
+  autoUnseal,
   approvals,
   impostors,
   evictions,

@@ -108,21 +108,33 @@ export const powerLoss: Scenario = {
   needs: ['processes', 'power'],
   isShort: false,
   play: async (context) => {
-    const { fixture } = context;
     const share = await fetchShare(context);
-    await context.work.more(100);
-    const fault: Fault = {
-      name: 'power loss',
-      slots: fixture.slots,
-      inject: () => fixture.losePower(fixture.slots),
-      heal: async () => {
-        for (const slot of fixture.slots) await fixture.start(slot);
-        await demandOpen(context, share);
-      },
-    };
-    await context.during(fault, context.random.between(0, 500));
+    await losePower(context, () => demandOpen(context, share));
   },
 };
+
+export const autoUnseal: Scenario = {
+  name: 'auto-unseal',
+  purpose: 'As power-loss, but the processors’ keys unseal the cluster without its owner.',
+  needs: [...powerLoss.needs, 'auto-unseal'],
+  isShort: false,
+  play: (context) => losePower(context),
+};
+
+async function losePower(context: ScenarioContext, unseal?: () => Promise<void>): Promise<void> {
+  const { fixture } = context;
+  await context.work.more(100);
+  const fault: Fault = {
+    name: 'power loss',
+    slots: fixture.slots,
+    inject: () => fixture.losePower(fixture.slots),
+    heal: async () => {
+      for (const slot of fixture.slots) await fixture.start(slot);
+      await unseal?.();
+    },
+  };
+  await context.during(fault, context.random.between(0, 500));
+}
 
 /** @returns the directory of the owner's encrypted share */
 async function fetchShare({ fixture }: ScenarioContext): Promise<string> {

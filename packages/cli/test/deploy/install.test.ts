@@ -4,6 +4,7 @@ import { gunzipSync } from 'node:zlib';
 import { authority, makeP256Certificate, p256Key, pemOf } from '@witan/attestation/testing';
 import { readInitdata } from '@witan/manifest';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { withAutoUnseal } from '../../src/commands/install/auto-unseal.ts';
 import type { SimulatedTee } from '../../src/index.ts';
 import { Desk, type Said } from '../support/desk.ts';
 
@@ -81,6 +82,42 @@ async function hostDataIn(path: string): Promise<readonly string[]> {
   const { coordinators } = JSON.parse(await desk.read(path)) as Values;
   return coordinators.map(({ hostData }) => hostData);
 }
+
+describe('install --auto-unseal', () => {
+  const onSnp = async (...more: readonly string[]): Promise<Said> => {
+    const from = await desk.write('guest.json', { coordinators: [GUEST] });
+    return await install('--tee=snp', '--reference-values-from', from, ...more);
+  };
+
+  it('is off by default, says what a power cut means, and stays on in upgrades (I13)', async () => {
+    const isOn = async (...more: readonly string[]): Promise<boolean> => {
+      const { stdout, stderr } = await onSnp(...more);
+      const isMeasured = JSON.stringify(measuredIn(stdout)).includes('snp-derived-key');
+      expect(stdout.includes('path: /dev/sev-guest')).toBe(isMeasured);
+      expect(stderr.includes('the host can unseal old copies')).toBe(isMeasured);
+      expect(stderr.includes('no pod starts until owners')).toBe(!isMeasured);
+      return isMeasured;
+    };
+    const upgrade = `--upgrade-from=${values}`;
+    expect(await isOn()).toBe(false);
+    expect(await isOn(upgrade, '--auto-unseal')).toBe(true);
+    expect(await isOn(upgrade, '--replicas=5')).toBe(true);
+    expect(await isOn(upgrade, '--settings', await desk.write('settings.json', {}))).toBe(true);
+    expect(await isOn(upgrade, '--no-auto-unseal')).toBe(false);
+  });
+
+  it.each(['tdx', 'az-snp'])('is refused on %s', async (tee) => {
+    const { code, stderr } = await install(`--tee=${tee}`, '--auto-unseal');
+    expect([code, stderr]).toEqual([2, expect.stringContaining('for other hardware')]);
+  });
+
+  it.each([true, false])('never replaces Vault: %s', (isWanted) => {
+    const vault = { sealing: { provider: 'vault-transit' } };
+    expect(() => withAutoUnseal(isWanted, 'snp', vault, vault)).toThrow(
+      expect.objectContaining({ code: 'CLI_USAGE' }) as Error,
+    );
+  });
+});
 
 describe('install --simulated', () => {
   it('prints YAML alone, and writes what generate reads', async () => {

@@ -375,6 +375,25 @@ describe('Coordinators', () => {
     expect(describeReview(review).includes('witan rotate seed')).toBe(isAdvised);
   });
 
+  it('with --auto-unseal show its price, and need a rotation once retired (I13)', () => {
+    const text = JSON.stringify({ kind: 'Coordinator', sealing: { provider: 'snp-derived-key' } });
+    const plain = JSON.stringify({ kind: 'Coordinator' });
+    const shown = (from: string, to: string): string =>
+      describeReview(
+        reviewOfUpdate(
+          manifestOf(valuesOf(from)),
+          manifestOf(valuesOf(to)),
+          documents(text, plain),
+        ),
+      ).replaceAll(/\s+/g, ' ');
+    expect(shown(plain, text)).toContain('the host can auto-unseal older disks');
+    expect(shown(plain, text)).toContain('the host can start a retired build');
+    const asks = (from: string, to: string): boolean =>
+      shown(from, to).includes('rotate seed prepare');
+    expect([asks(text, plain), asks('unknown', text)]).toEqual([true, true]);
+    expect([asks(plain, text), asks(text, text)]).toEqual([false, false]);
+  });
+
   it('count as attested by their incarnation, whoever reports the status', () => {
     const members = ['a', 'b'].map((slot) => ({ slot, incarnation: slot }));
     const status = { slot: 'b', incarnation: 'b', slots: ['a', 'b'], members };
