@@ -113,7 +113,7 @@ run unconfirmed-cluster-admits-builds 'seed_leaked' -DJOIN=0
 run replayed-confirmation 'seed_leaked' -DFRESH=0
 run confirmed-without-floor 'seed_leaked' -DNO_FLOOR=1
 
-# The processor's derived key. The last four runs show known limits.
+# The processor's derived key. The last six runs show known limits.
 model=sealing.pml
 search=
 run sealing none
@@ -127,6 +127,8 @@ run stale-level 'seed_leaked' -DSTALE=1
 run retired-not-rotated 'seed_leaked' -DCLAIM=1
 run prepared-too-early 'seed_leaked' -DCLAIM=2
 run rotated-not-retired 'seed_leaked' -DCLAIM=3
+run subverted-then-updated 'seed_leaked' -DFORGED=8
+run imported-guest 'seed_leaked' -DFORGED=15
 run old-disks 'rolled_back' -DKEEPER=0
 
 # One vTPM quote for several handshakes.

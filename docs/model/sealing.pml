@@ -14,6 +14,8 @@
  * -DCLAIM=1    claims that retiring protects the active seed
  * -DCLAIM=2    claims that it suffices to activate a seed after retiring
  * -DCLAIM=3    claims that a rotation suffices without retiring
+ * -DFORGED=n   the fields that the host can forge: the level, in a guest that it subverted before
+ *              a live update, or all but the chip, in a guest that it imports
  * -DKEEPER=0   there is no floor keeper
  * -DREACH=1    instead, look for a run in which newer firmware opens a disk
  */
@@ -24,6 +26,9 @@
 #define CHIP 16
 #ifndef FIELDS
 #define FIELDS 31
+#endif
+#ifndef FORGED
+#define FORGED 0
 #endif
 #ifndef STALE
 #define STALE 0
@@ -74,7 +79,7 @@ init {
           prepared = false; in_use++;
           is_protected[in_use] = is_protected[in_use] || (CLAIM == 2 && ALL_RETIRED)
        /* The host asks for a key from any guest that differs in some field. */
-       :: select (seed : 1 .. 31); request(seed);
+       :: select (seed : 1 .. 31); request((seed & ~FORGED));
           seed_leaked = is_protected[in_use] && IS_HELD(in_use, guest);
           assert(!seed_leaked)
        /* After a power cut, the host gives the replica a disk of any age. */

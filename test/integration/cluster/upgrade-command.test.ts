@@ -78,7 +78,9 @@ async function roll(count: number): Promise<void> {
       WITAN_DATA: path(`data-${at}`),
     };
     const launch = { program, initdata, chip: `chip-${at}`, stdoutPath: log, stderrPath: log, env };
-    guests.set(at, (await tee.launch(launch)).guestId);
+    // One node's processor derives no key.
+    const overrides = at === 2 ? { keyStatus: 0x27 } : {};
+    guests.set(at, (await tee.launch({ ...launch, overrides })).guestId);
     const serves = async (): Promise<boolean> =>
       (await readFile(log, 'utf8').catch(() => '')).includes('"phase":"serving"');
     if (isRunning) await vi.waitUntil(serves, WAIT);
@@ -153,6 +155,7 @@ beforeAll(async () => {
     0,
     'install',
     '--auto-unseal',
+    '--allow-host-readable-login',
     '--tee',
     'snp',
     '--reference-values-from',
@@ -181,6 +184,9 @@ it('changes nothing in a dry run, or when it cannot go on', async () => {
   const plan = await change(0, 'scale', '5', '--dry-run');
   expect(plan).toContain(`${IMAGE} (unchanged)\n  replicas  3 -> 5`);
   expect(await change(2, 'scale', '1')).toContain('3, 5 or 7');
+  expect(await change(2, 'upgrade', '--image', IMAGE, '--auto-unseal')).toContain(
+    '--allow-host-readable-login',
+  );
   const unknown = await witan(1, 'scale', '5', '--dry-run', ...values(), ...endpoints());
   expect(unknown).toMatch(/CLI_UPGRADE_BLOCKED: cannot tell whether the pods/);
 
@@ -215,6 +221,7 @@ it('scales up as the owners approve, and keeps the pods and all other settings',
   // Either command finishes a change that the other one began.
   const finished = await change(0, 'upgrade', ...both());
   expect(finished).toMatch(/^Verified[^]*^Next: witan rotate seed prepare/m);
+  expect(finished.match(/auto-unseal fails on \S+/g)).toEqual(['auto-unseal fails on witan-2']);
   expect(finished).not.toContain('has another mount');
   const { coordinators, workloads } = await read('work', 'manifest.json');
   expect(coordinators).toEqual((await read('values.json')).coordinators);

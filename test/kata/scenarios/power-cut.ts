@@ -136,7 +136,10 @@ export async function powerCutScenario(rig: Rig): Promise<string | undefined> {
   const replies: Reply[] = [];
   hypervisor.interceptor = (pod) => host(rig, hypervisor, pod, replies);
   try {
-    const owner = await installCoordinators(rig, 'power-cut', 1, 'snp', ['--auto-unseal']);
+    const owner = await installCoordinators(rig, 'power-cut', 1, 'snp', [
+      '--auto-unseal',
+      '--allow-host-readable-login',
+    ]);
     await step('the Coordinator wrapped the seed', () => deploy(rig, owner));
     const before = await step('a pod started, without the device', () => started(owner));
     await step('every guest lost power', () => cutPower(rig, hypervisor));

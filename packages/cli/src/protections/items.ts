@@ -17,6 +17,7 @@ import {
 import { describeBinding } from './binding.ts';
 import { currentPod, isInPlace, unmetIn } from './conditions.ts';
 import type { Initdata } from './documents.ts';
+import { PROCESSOR_KEY_RISK } from './processor-key.ts';
 
 /**
  * `missing`: a protection that Witan offers is absent or cannot be confirmed. `host`: the host
@@ -53,9 +54,14 @@ export function evidencePortOf(document: Initdata | undefined): readonly Stateme
   );
 }
 
-const PROCESSOR_KEY =
-  'the processors unseal the cluster without owners: the host can start a retired build or ' +
-  'firmware on its old disks, where it decrypts the seed until that is rotated';
+const PROCESSOR_KEY: readonly Statement[] = [
+  ['missing', PROCESSOR_KEY_RISK],
+  [
+    'host',
+    'the host can start a retired build on its old disks, where it decrypts the seed until that ' +
+      'is rotated; a rotation may not exclude retired firmware or platform settings',
+  ],
+];
 
 const OLD_TDX_KERNEL = 'WITAN_ALLOW_OLD_TDX_KERNEL=true';
 
@@ -127,7 +133,7 @@ export const COORDINATOR_ITEMS: Items<Initdata> = {
     }
     const sealing = parseSealingSettings(settings['sealing']);
     if ('field' in sealing) return [['missing', 'the sealing provider is of an unknown kind']];
-    if (!('login' in sealing)) return [['host', PROCESSOR_KEY]];
+    if (!('login' in sealing)) return PROCESSOR_KEY;
     const what = `sealing provider ${sealing.addresses.join(', ')}, key ${sealing.key}`;
     return isLoginHostReadable(sealing.login, texts.get('aa.toml'))
       ? [['missing', `${what}: the host can read the login, and decrypt the seed with it`]]

@@ -67,6 +67,12 @@ const MISSING: readonly Row[] = [
   ['boot-additions', 'boot additions', 'put them into the pod VM image, so that PCR 12 is zero'],
   ['minimum-tcb', 'minimum TCB', 'set the firmware level of your platform in the reference values'],
   ['tcb-status', 'TCB status', 'update the platform, and accept only current firmware'],
+  [
+    'sealing',
+    'sealing provider',
+    'upgrade with --no-auto-unseal, and rotate the seed',
+    /^the processor/,
+  ],
   ['sealing', 'sealing provider', 'use a login with jwtUrl (docs/operate/auto-unseal.md)'],
   ['former-owners', 'former owners', 'generate with --pin-cluster'],
   ['former-approvers', 'former approvers', 'generate with --refuse-retired'],
@@ -97,11 +103,7 @@ const EXPOSED: readonly Row[] = [
     'pod VM image',
     'review the image, and compare PCR 4 with witan evidence azure-values',
   ],
-  [
-    'sealing',
-    'auto-unseal by retired builds',
-    'rotate the seed after retiring a build or firmware',
-  ],
+  ['sealing', 'auto-unseal by retired builds', 'rotate the seed after retiring a build'],
   ['secrets', 'Secrets that are not held', 'generate with --hold-secrets'],
   [
     'files',

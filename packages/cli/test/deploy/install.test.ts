@@ -91,7 +91,7 @@ describe('install --auto-unseal', () => {
 
   it('is off by default, says what a power cut means, and stays on in upgrades (I13)', async () => {
     const isOn = async (...more: readonly string[]): Promise<boolean> => {
-      const { stdout, stderr } = await onSnp(...more);
+      const { stdout, stderr } = await onSnp('--allow-host-readable-login', ...more);
       const isMeasured = JSON.stringify(measuredIn(stdout)).includes('snp-derived-key');
       expect(stdout.includes('path: /dev/sev-guest')).toBe(isMeasured);
       expect(stderr.includes('the host can unseal old copies')).toBe(isMeasured);
@@ -104,6 +104,14 @@ describe('install --auto-unseal', () => {
     expect(await isOn(upgrade, '--replicas=5')).toBe(true);
     expect(await isOn(upgrade, '--settings', await desk.write('settings.json', {}))).toBe(true);
     expect(await isOn(upgrade, '--no-auto-unseal')).toBe(false);
+  });
+
+  it('stops unless the owner accepts that the host may derive the key (I13)', async () => {
+    const file = await desk.write('settings.json', { sealing: { provider: 'snp-derived-key' } });
+    for (const option of ['--auto-unseal', `--settings=${file}`]) {
+      const stderr = expect.stringContaining('--allow-host-readable-login') as string;
+      expect(await onSnp(option)).toMatchObject({ code: 2, stdout: '', stderr });
+    }
   });
 
   it.each(['tdx', 'az-snp'])('is refused on %s', async (tee) => {

@@ -339,6 +339,7 @@ describe('Coordinators', () => {
     [{}, []],
     [{ sealing: attested, floorKeeper }, []],
     [{ sealing: attested }, ['floor-keeper']],
+    [{ sealing: { provider: 'snp-derived-key' }, floorKeeper }, ['sealing']],
     [{ sealing: readable, floorKeeper }, ['sealing']],
   ])('are judged by provider and keeper (%#)', (settings, ids) => {
     const json = JSON.stringify({ kind: 'Coordinator', ...settings });

@@ -4,7 +4,7 @@
  * recovery.
  */
 import { explainError, backoffMs, type ClusterId } from '@witan/core';
-import { seedFromBytes, type SealingSettings } from '@witan/keys';
+import { seedFromBytes, usesProcessorKey, type SealingSettings } from '@witan/keys';
 import { activeSeedOf, type HeldSeed, type Scheduler, type SeedBundle } from '@witan/replica';
 import type { GaugeValues } from '@witan/telemetry';
 import type { DiskMetadataWriter } from '../storage/disk-metadata-writer.ts';
@@ -47,7 +47,9 @@ export interface SealingState extends ProviderState {
 
 /** The provider's metrics; empty if there is no provider. */
 export function sealingGauges(state: SealingState | undefined): GaugeValues {
-  const { succeededAtMs, tokenEndsAtMs, renewsToken } = state ?? {};
+  // The alert needs a value for a key that has never worked.
+  const never = usesProcessorKey(state) && state?.failure !== undefined ? 0 : undefined;
+  const { succeededAtMs = never, tokenEndsAtMs, renewsToken } = state ?? {};
   return {
     ...(succeededAtMs === undefined
       ? {}

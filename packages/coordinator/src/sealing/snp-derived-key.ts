@@ -1,6 +1,6 @@
 /**
- * Encrypts keys under a key that only this guest can derive, on this processor, with this firmware
- * or newer. docs/model/sealing.pml shows what that protects.
+ * Encrypts keys under a key that the processor derives from this guest's identity and firmware
+ * level. docs/operate/processor-key.md says what that protects, and what it does not.
  *
  * A ciphertext is the hex of: TCB_VERSION 8 | the key under AES key wrap (RFC 3394) 40. The
  * wrapping key is HMAC-SHA-256 of the context under the processor's key.
@@ -36,9 +36,9 @@ export interface SnpDerivedKeyOptions {
 export class SnpDerivedKey implements KeyWrapper {
   readonly name: string = SNP_DERIVED_KEY;
   readonly limits: string =
-    'The processor cannot detect a rollback: without a floor keeper, the host can unseal old ' +
-    'copies of all disks. Its key cannot be revoked: a retired build or firmware can decrypt ' +
-    'the seed on its old disks, so rotate the seed after retiring one.';
+    'A host that runs guests on this chip may be able to derive the key. Without a floor keeper, ' +
+    'it can unseal old copies of all disks. A retired build can decrypt the seed on its old ' +
+    'disks, so rotate the seed after retiring one.';
   readonly #options: SnpDerivedKeyOptions;
   #state: ProviderState = {};
   #cancelCheck: (() => void) | undefined;
@@ -92,9 +92,8 @@ export class SnpDerivedKey implements KeyWrapper {
   async #level(): Promise<Uint8Array> {
     const evidence = await this.#options.evidenceProvider.collect(REPORT_DATA);
     if (evidence.kind !== 'snp') throw noProcessorKey(`a guest on ${evidence.kind}`);
-    const { committedTcb, launchTcb } = parseSnpReport(evidence.report);
-    // Each byte is one component's version. A guest is no safer than the firmware that launched it.
-    return committedTcb.map((version, at) => Math.min(version, launchTcb[at] ?? 0));
+    // The host can keep the reported and the launch level lower.
+    return parseSnpReport(evidence.report).committedTcb;
   }
 
   async #withKey(

@@ -7,6 +7,7 @@ import { VirtualScheduler } from '@witan/testkit';
 import { expect, it } from 'vitest';
 import { parseInitdata } from '../../src/initdata.ts';
 import { envelopeProvider } from '../../src/sealing/envelope.ts';
+import { sealingGauges } from '../../src/sealing/seed-wrapping.ts';
 import { SnpDerivedKey } from '../../src/sealing/snp-derived-key.ts';
 import { guestKeyDevice, type KeyDevice } from '../../src/sealing/snp-device.ts';
 
@@ -36,7 +37,6 @@ it.each<[string, SnpOverrides, SnpOverrides]>([
   ['after a restart', {}, {}],
   ['on newer firmware', {}, { tcb: level(24, 90) }],
   ['after provisional firmware is unloaded', { tcb: level(24), committedTcb: level(23) }, {}],
-  ['on the firmware that launched it', { tcb: level(24), launchTcb: level(23) }, {}],
 ])('unwraps %s', async (_, before, after) => {
   const wrapped = await guest(before).wrap(seed, BINDING);
   expect((await guest(after).unwrap(wrapped, BINDING)).equals(seed)).toBe(true);
@@ -51,8 +51,11 @@ it.each<[string, SnpOverrides, string]>([
   ['older microcode and newer firmware', { tcb: level(24, 83) }, NO_KEY],
   ['a lower privilege level', { vmpl: 1 }, NO_KEY],
 ])('refuses a guest with %s', async (_, overrides, code) => {
-  // The host can lower the reported level at will.
-  const wrapped = await guest({ reportedTcb: level(1, 1) }).wrap(seed, BINDING);
+  // The host can lower these levels at will.
+  const wrapped = await guest({ reportedTcb: level(1, 1), launchTcb: level(1, 1) }).wrap(
+    seed,
+    BINDING,
+  );
   const other = guest(overrides);
   await expect(other.unwrap(wrapped, BINDING)).rejects.toMatchObject({ code });
   expect(other.state()).toEqual({ failure: code });
@@ -91,6 +94,9 @@ it.each<[string, () => object]>([
   const own = guest();
   Object.assign(own.options, change());
   await expect(own.wrap(seed, BINDING)).rejects.toMatchObject({ code: NO_KEY, fields: { found } });
+  expect(sealingGauges({ provider: own.name, ...own.state() })).toEqual({
+    sealing_success_timestamp_seconds: 0,
+  });
 });
 
 it('reports within an hour that the key is gone, and soon that it is back', async () => {

@@ -24,7 +24,7 @@ export function withAutoUnseal(
     throw wrongOption({ option, expected, found: String(services.sealing['provider']) });
   }
   const isOn = isWanted ?? usesProcessorKey(services.sealing ?? inUse?.sealing);
-  if (isOn && !hasProcessorKey(tee)) {
+  if (isOn && tee !== 'snp' && tee !== 'simulated') {
     const expected = '--tee snp; for other hardware, see docs/operate/auto-unseal.md';
     throw wrongOption({ option, expected, found: tee });
   }
@@ -32,12 +32,12 @@ export function withAutoUnseal(
 }
 
 /** What a power cut will mean for Coordinators with disks (I13). */
-export function powerCutNote(tee: InstallTee, { sealing, floorKeeper }: Services): string {
+export function powerCutNote({ sealing, floorKeeper }: Services): string {
   if (sealing === undefined) {
-    const page = hasProcessorKey(tee) ? `--auto-unseal in ${PAGE}` : 'docs/operate/auto-unseal.md';
     return (
       'Note: if all Coordinators stop at once, as in a power cut, no pod starts until owners ' +
-      `submit their recovery shares. To avoid that, see ${page}.\n`
+      'submit their recovery shares. For alternatives and their risks, see ' +
+      'docs/operate/auto-unseal.md.\n'
     );
   }
   if (!usesProcessorKey(sealing)) return '';
@@ -47,8 +47,4 @@ export function powerCutNote(tee: InstallTee, { sealing, floorKeeper }: Services
     (floorKeeper === undefined ? rollback : '') +
     `A retired build can decrypt the seed until you rotate it. See ${PAGE}.\n`
   );
-}
-
-function hasProcessorKey(tee: InstallTee): boolean {
-  return tee === 'snp' || tee === 'simulated';
 }

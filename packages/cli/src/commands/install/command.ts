@@ -2,6 +2,7 @@
 import { CONTAINER_RUNTIMES, KUBERNETES_MINOR, STORAGE } from '@witan/kubernetes/settings';
 import { wrongOption } from '../../errors.ts';
 import { UPDATE_CODES } from '../../exit-codes.ts';
+import { PROCESSOR_KEY_RISK } from '../../protections/processor-key.ts';
 import { command, repeatable, type Definition, type Flags, type RunContext } from '../define.ts';
 import type { ApplyOptions } from './apply.ts';
 
@@ -50,7 +51,8 @@ export const COORDINATOR_SETTINGS: Flags = {
     choices: CONTAINER_RUNTIMES,
   },
   '--allow-host-readable-login':
-    'allow a Vault login whose credential the host can read and use to decrypt the seed',
+    'allow a sealing provider with which the host may decrypt the seed: a Vault login that it ' +
+    'can read, or --auto-unseal',
   '--allow-old-tdx-kernel':
     'allow a TDX guest kernel before Linux 6.16, on which the host can swap the initdata',
   ...PLACEMENT,
@@ -63,9 +65,7 @@ export const COORDINATOR_SETTINGS: Flags = {
   ...VENDOR_NETWORK,
   '--no-endorsements-offline': 'let them download endorsements again in an upgrade',
   '--settings <file>': 'JSON file with the sealing provider, floor keeper, aa.toml and cdh.toml',
-  '--auto-unseal':
-    'recover from a power cut without owners, with the SEV-SNP processors’ keys; without a ' +
-    'floor keeper, the host can then unseal old disks',
+  '--auto-unseal': `recover from a power cut without owners on SEV-SNP; ${PROCESSOR_KEY_RISK}`,
   '--no-auto-unseal': 'stop using the processors’ keys in an upgrade',
   '--key-broker': 'serve registry credentials and image keys to attested guests',
   '--no-key-broker': 'disable the key broker in an upgrade',

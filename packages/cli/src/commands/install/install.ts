@@ -198,7 +198,7 @@ export async function resolveInstallation(
   const notes = [
     weakValues(hardware),
     risks,
-    isOnAzure(tee) ? totalLossWarning(plain.name) : powerCutNote(tee, services),
+    isOnAzure(tee) ? totalLossWarning(plain.name) : powerCutNote(services),
     checkGuestPull(settings),
     inUse === undefined ? '' : describeNetworkChanges(inUse.options.network, network),
     isSimulated ? SIMULATED_WARNING : '',

@@ -1,7 +1,8 @@
 /** Installation settings that weaken a protection, and so need an explicit option (I13). */
-import { isLoginHostReadable, parseTransitSettings } from '@witan/keys';
+import { isLoginHostReadable, parseTransitSettings, usesProcessorKey } from '@witan/keys';
 import type { InstallTee } from '@witan/kubernetes';
 import { CliError, wrongOption } from '../../errors.ts';
+import { PROCESSOR_KEY_RISK } from '../../protections/processor-key.ts';
 import type { Services } from './services.ts';
 
 /** The options with which an owner accepts a risk. An upgrade has to repeat them. */
@@ -27,7 +28,16 @@ export function checkRisks(options: RiskOptions, tee: InstallTee, services: Serv
   throw wrongOption({ option: '--allow-old-tdx-kernel', expected: '--tee tdx', found: tee });
 }
 
+function checkProcessorKey(options: RiskOptions, tee: InstallTee): string {
+  if (tee === 'simulated' || options.allowHostReadableLogin === true)
+    return `Warning: ${PROCESSOR_KEY_RISK}.\n`;
+  const expected = '--allow-host-readable-login, to accept that the host may decrypt the seed';
+  const fields = { option: '--auto-unseal', expected, found: 'nothing' };
+  throw new CliError('CLI_USAGE', PROCESSOR_KEY_RISK, { fields });
+}
+
 function checkLogin(options: RiskOptions, tee: InstallTee, services: Services): string {
+  if (usesProcessorKey(services.sealing)) return checkProcessorKey(options, tee);
   const sealing = services.sealing && parseTransitSettings(services.sealing);
   if (sealing === undefined || 'field' in sealing) return '';
   const { login } = sealing;

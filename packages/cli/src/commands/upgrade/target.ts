@@ -95,7 +95,8 @@ export async function chooseTarget(
       referenceValues: options.referenceValues,
     };
     // Accepting a readable login does not extend to new settings.
-    const risk = given.settings === undefined && { allowHostReadableLogin: true };
+    const isKept = given.settings === undefined && given.autoUnseal !== true;
+    const risk = isKept && { allowHostReadableLogin: true };
     const images = keepsImages ? keptImages(before) : undefined;
     const resolved = await resolveInstallation(
       context,

@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { pause, type MembersAnswer } from '@witan/client';
 import { clip, printable } from '@witan/core';
+import { usesProcessorKey } from '@witan/keys';
 import { objectsOf, readSources } from '@witan/kubernetes';
 import { slotsOf } from '@witan/kubernetes/settings';
 import type { ValidatedManifest } from '@witan/manifest';
@@ -154,12 +155,23 @@ export async function upgrade(
   }
   await forgetReplaced(options.referenceValues);
   const path = await finish(job, workspace, directories);
+  await warnOfFailingKeys(job);
   const after = withoutReplaced(withTarget(manifest, target), target);
   const text =
     `${replicas} Coordinators run ${image}.\n` +
     `The active manifest is in ${path}. Use it for the next witan generate --keep.\n` +
     (retiresProcessorKey(manifest, after, documents) ? ROTATE_NEXT : '');
   printer.result<'Upgrade' | 'Scale'>({ ...result, manifest: path }, text);
+}
+
+/** A replica serves without its processor's key, so the rollout does not show that it has none. */
+async function warnOfFailingKeys({ steps, owners, target }: Job): Promise<void> {
+  if (!usesProcessorKey(target.settings.sealing)) return;
+  for (const answer of await owners.withCluster(({ client }) => client.getStatus())) {
+    if (answer.kind !== 'ok' || answer.status.sealing?.failure === undefined) continue;
+    const { slot, sealing } = answer.status;
+    steps.noteOnce(`Warning: auto-unseal fails on ${slot} with ${sealing.failure}; see its log.`);
+  }
 }
 
 /** The directories in which `witan deploy` and `witan helm` keep the pods' initdata. */
