@@ -114,6 +114,10 @@ const USAGE_ERRORS = {
     'the private key is encrypted; enter the passphrase at a terminal, or set WITAN_PASSPHRASE_FILE or WITAN_PASSPHRASE_COMMAND',
   CLI_KEY_NOT_AN_OWNER:
     'the key does not belong to an owner with the required role; use the key of an owner in the active manifest, or pass --cluster new if the Coordinators were reinstalled',
+  CLI_LOGS_NOT_ENCRYPTED:
+    'the pod or container has no encrypted log; deploy it with --encrypt-logs, or use kubectl logs for the containers of Witan and those in witan.dev/logs',
+  CLI_LOGS_NOT_FOR_KEY:
+    'a log is encrypted to other readers; pass --key with the private key of someone who was a reader when the pod was deployed',
   CLI_KUBECTL_MISSING:
     'cannot start kubectl; install kubectl and put it on PATH, or pass --endpoint HOST:PORT',
   CLI_LOCKS_OWNERS_OUT:
@@ -196,6 +200,8 @@ const REFUSED_ERRORS = {
     'the receipt failed verification; do not rely on it, and compare it with a new one from witan receipt get',
   CLI_SHARE_MISMATCH:
     'the share is not the one that was issued to its owner; fetch the latest share with witan share get, and decrypt it again',
+  CLI_LOGS_DAMAGED:
+    'parts of the log are forged, missing or out of order, and only authentic lines were printed; get another copy of the log, and check the collector and the node (docs/operate/logs.md#findings)',
   CLI_VERIFICATION_FAILED:
     'verification failed; do not trust this deployment until the failed checks are explained',
   CLI_VOLUME_DAMAGED:

@@ -2,7 +2,9 @@
  * Prepares a process of an application container, and then replaces itself with the application.
  *
  *     LAUNCHER [OPTION...] MARKER PROGRAM [ARGUMENT...]
+ *     LAUNCHER --make-fifos PATH PATH...
  *
+ *     --log=NAME       send both output streams to the log sidecar; must be the first option
  *     --file=PATH      exit unless PATH has the contents of /witan-files/PATH/file
  *     --variable=NAME  replace the placeholders in this environment variable
  *     --arguments      replace the placeholders in PROGRAM and its arguments
@@ -18,8 +20,11 @@
 
 enum { SYS_READ = 0, SYS_WRITE = 1, SYS_OPEN = 2, SYS_CLOSE = 3, SYS_FSTAT = 5, SYS_DUP2 = 33 };
 enum { SYS_EXECVE = 59, SYS_EXIT_GROUP = 231 };
-enum { O_RDONLY = 0, O_WRONLY = 1, O_NONBLOCK = 04000, O_CLOEXEC = 02000000 };
-enum { S_IFMT = 0170000, S_IFREG = 0100000, READABLE_BY_ALL = 0444 };
+enum { SYS_POLL = 7, SYS_RT_SIGPROCMASK = 14, SYS_IOCTL = 16, SYS_GETPID = 39, SYS_CLONE = 56 };
+enum { SYS_FCNTL = 72, SYS_GETPPID = 110, SYS_MKNOD = 133 };
+enum { EEXIST = 17, FIONREAD = 0x541b, F_SETPIPE_SZ = 1031, POLLOUT = 4, SIG_SETMASK = 2 };
+enum { O_RDONLY = 0, O_WRONLY = 1, O_RDWR = 2, O_NONBLOCK = 04000, O_CLOEXEC = 02000000 };
+enum { S_IFMT = 0170000, S_IFREG = 0100000, S_IFIFO = 010000, READABLE_BY_ALL = 0444 };
 enum { EXIT_UNTRUSTED = 78, EXIT_CANNOT_RUN = 127 };
 enum { HOSTS_BYTES_MAX = 64 << 10 };
 
@@ -36,13 +41,22 @@ struct file {
   unsigned mode;
 };
 
-static long system_call(long number, long first, long second, long third) {
+static long system_call4(long number, long first, long second, long third, long fourth) {
+  register long r10 __asm__("r10") = fourth;
   long result;
   __asm__ volatile("syscall"
                    : "=a"(result)
-                   : "a"(number), "D"(first), "S"(second), "d"(third)
+                   : "a"(number), "D"(first), "S"(second), "d"(third), "r"(r10)
                    : "rcx", "r11", "memory");
   return result;
+}
+
+static long system_call(long number, long first, long second, long third) {
+  return system_call4(number, first, second, third, 0);
+}
+
+static _Noreturn void exit_with(int code) {
+  for (;;) system_call(SYS_EXIT_GROUP, code, 0, 0);
 }
 
 /* Strings */
@@ -80,7 +94,7 @@ static int contains(const char *text, const char *part) {
 static _Noreturn void fail(int code, const char *reason, const char *subject) {
   const char *parts[] = {"witan: ", reason, subject, "\n"};
   for (int at = 0; at < 4; at++) system_call(SYS_WRITE, 2, (long)parts[at], length_of(parts[at]));
-  for (;;) system_call(SYS_EXIT_GROUP, code, 0, 0);
+  exit_with(code);
 }
 
 /* Memory: strings are built at the end of a buffer, whose unused pages cost nothing. */
@@ -219,11 +233,128 @@ static char **find_variable(char **environment, const char *name) {
   return 0;
 }
 
-static void discard_output(void) {
-  long null = system_call(SYS_OPEN, (long)"/dev/null", O_WRONLY | O_CLOEXEC, 0);
-  if (system_call(SYS_DUP2, null, 1, 0) < 0 || system_call(SYS_DUP2, null, 2, 0) < 0) {
-    fail(EXIT_CANNOT_RUN, "cannot open ", "/dev/null");
+static long open_or_fail(const char *path, long flags) {
+  long descriptor = system_call(SYS_OPEN, (long)path, flags | O_CLOEXEC, 0);
+  if (descriptor < 0) fail(EXIT_CANNOT_RUN, "cannot open ", path);
+  return descriptor;
+}
+
+static void redirect_output(const char *path, long flags) {
+  long target = open_or_fail(path, flags);
+  if (system_call(SYS_DUP2, target, 1, 0) < 0 || system_call(SYS_DUP2, target, 2, 0) < 0) {
+    fail(EXIT_CANNOT_RUN, "cannot open ", path);
   }
+}
+
+/*
+ * Encrypted logs. The program writes directly to the FIFO .logs/NAME beside the launcher, so its
+ * last words outlive it. The FIFO .logs/NAME.events carries 64-bit numbers: 0 when the container
+ * starts, and otherwise a count of dropped bytes.
+ */
+
+enum { FIFO_BYTES = 1 << 20, CAUGHT_UP_BYTES = 8 << 10 };
+enum { START_WAIT_MS = 5000, FULL_WAIT_MS = 1000, CHECK_MS = 100 };
+
+static _Noreturn void make_fifos(char **paths) {
+  for (; *paths; paths++) {
+    long result = system_call(SYS_MKNOD, (long)*paths, S_IFIFO | 0600, 0);
+    if (result < 0 && result != -EEXIST) fail(EXIT_CANNOT_RUN, "cannot create ", *paths);
+  }
+  exit_with(0);
+}
+
+static const char *fifo_path(const char *launcher, const char *name, const char *suffix) {
+  long length = length_of(launcher);
+  while (length > 0 && launcher[length - 1] != '/') length--;
+  scratch.used = 0;
+  const char *path = append(&scratch, launcher, length);
+  append_text(&scratch, ".logs/");
+  append_text(&scratch, name);
+  append_text(&scratch, suffix);
+  terminate(&scratch);
+  return path;
+}
+
+static void sleep_ms(long ms) { system_call(SYS_POLL, 0, 0, ms); }
+
+static int bytes_in(long fifo) {
+  int bytes = 0;
+  system_call(SYS_IOCTL, fifo, FIONREAD, (long)&bytes);
+  return bytes;
+}
+
+static int is_full(long fifo) {
+  struct { int descriptor; short wanted, found; } query = {fifo, POLLOUT, 0};
+  return system_call(SYS_POLL, (long)&query, 1, 0) == 0;
+}
+
+/* Returns the time that is left. */
+static long wait_until_empty(long fifo, long ms) {
+  for (; ms > 0 && bytes_in(fifo) > 0; ms -= 10) sleep_ms(10);
+  return ms;
+}
+
+static int send_event(long events, long event) {
+  return system_call(SYS_WRITE, events, (long)&event, sizeof event) > 0;
+}
+
+/*
+ * Keeps a slow or dead sidecar from blocking the program. Once the FIFO has been full for a total
+ * of FULL_WAIT_MS, this drops its older half whenever it is full, until the sidecar has caught up.
+ */
+static _Noreturn void watch(long program, long output, long events) {
+  long patience = FULL_WAIT_MS, interval = CHECK_MS, dropped = 0;
+  while (system_call(SYS_GETPPID, 0, 0, 0) == program) {
+    sleep_ms(interval);
+    if (!is_full(output)) {
+      if (bytes_in(output) < CAUGHT_UP_BYTES) patience = FULL_WAIT_MS;
+      if (interval < CHECK_MS) interval++;
+    } else if (patience > 0) {
+      patience -= interval;
+    } else {
+      long half = bytes_in(output) / 2;
+      long size = half < FIFO_BYTES ? half : FIFO_BYTES;
+      long result = system_call(SYS_READ, output, (long)scratch.bytes, size);
+      if (result > 0) dropped += result;
+      interval = 1;
+    }
+    if (dropped > 0 && send_event(events, dropped)) dropped = 0;
+  }
+  exit_with(0);
+}
+
+static void start_watchdog(char **arguments, long output, long events) {
+  long program = system_call(SYS_GETPID, 0, 0, 0);
+  /* The watchdog inherits this mask, and so survives signals to the program's process group. */
+  long all = -1, before = 0;
+  system_call4(SYS_RT_SIGPROCMASK, SIG_SETMASK, (long)&all, (long)&before, sizeof all);
+  /* A child without an exit signal is invisible to wait(), so the program never waits for it. */
+  long child = system_call(SYS_CLONE, 0, 0, 0);
+  if (child < 0) fail(EXIT_CANNOT_RUN, "cannot start the watchdog of the log", "");
+  if (child == 0) {
+    for (long stream = 0; stream < 3; stream++) system_call(SYS_CLOSE, stream, 0, 0);
+    /* Otherwise `pgrep -f` would take it for the program. */
+    for (char **word = arguments + 1; *word; word++) {
+      for (char *letter = *word; *letter != '\0'; letter++) *letter = '\0';
+    }
+    watch(program, output, events);
+  }
+  system_call4(SYS_RT_SIGPROCMASK, SIG_SETMASK, (long)&before, 0, sizeof all);
+}
+
+static void log_output(char **arguments, const char *name) {
+  if (contains(name, "/")) fail(EXIT_CANNOT_RUN, "invalid container name ", name);
+  long events = open_or_fail(fifo_path(arguments[0], name, ".events"), O_RDWR | O_NONBLOCK);
+  const char *path = fifo_path(arguments[0], name, "");
+  long output = open_or_fail(path, O_RDWR | O_NONBLOCK);
+  system_call(SYS_FCNTL, output, F_SETPIPE_SZ, FIFO_BYTES); /* the default size also works */
+  /* The sidecar has to see the event after the previous run's output, and before this run's. */
+  long ms = wait_until_empty(output, START_WAIT_MS);
+  send_event(events, 0);
+  wait_until_empty(events, ms);
+  /* The program counts as a reader too, so it never gets SIGPIPE. */
+  redirect_output(path, O_RDWR);
+  start_watchdog(arguments, output, events);
 }
 
 /* Returns only if the program cannot be executed. */
@@ -252,11 +383,13 @@ __attribute__((used)) static _Noreturn void launch(long *stack) {
   char **arguments = (char **)(stack + 1);
   char **environment = arguments + stack[0] + 1;
   if (stack[0] < 3) fail(EXIT_CANNOT_RUN, "no program to run", "");
+  char **word = arguments + 1;
+  if (equals(*word, "--make-fifos")) make_fifos(word + 1);
+  if (after(*word, "--log=")) log_output(arguments, after(*word++, "--log="));
   if (contains(arguments[0], "check-hosts") && !is_hosts_file_trusted()) {
     fail(EXIT_UNTRUSTED, "untrusted ", "/etc/hosts");
   }
   int fills_arguments = 0;
-  char **word = arguments + 1;
   for (; *word && !equals(*word, "--") && !equals(*word, "--from-image"); word++) {
     const char *path = after(*word, "--file=");
     const char *name = after(*word, "--variable=");
@@ -276,7 +409,7 @@ __attribute__((used)) static _Noreturn void launch(long *stack) {
   char **command = word + 1;
   const char *program = command[0]; /* still with its placeholders */
   for (word = command; fills_arguments && *word; word++) *word = filled(*word);
-  if (contains(arguments[0], "discard-output")) discard_output();
+  if (contains(arguments[0], "discard-output")) redirect_output("/dev/null", O_WRONLY);
   execute(command, environment);
   fail(EXIT_CANNOT_RUN, "cannot execute ", program);
 }

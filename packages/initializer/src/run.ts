@@ -1,4 +1,4 @@
-/** Runs the initializer, the renewer, the volume sidecar or a probe. */
+/** Runs the initializer, the renewer, the volume sidecar, the log sidecar or a probe. */
 import { CodedError, explainError } from '@witan/core';
 import { hasMissedSigterm, type AnyEvidenceKind, type EvidenceProvider } from '@witan/evidence';
 import { EXIT_GAVE_UP, EXIT_OK, EXIT_SETTINGS } from './shared/exit-codes.ts';
@@ -78,7 +78,8 @@ export async function run(options: RunOptions): Promise<number> {
 }
 
 /** Each container loads only its own program. */
-function programFor({ volumes, renew }: Settings): Promise<Program> {
+function programFor({ volumes, logs, renew }: Settings): Promise<Program> {
+  if (logs) return import('./logs/run.ts');
   if (volumes) return import('./volumes/run.ts');
   return renew === 'no' ? import('./init/run.ts') : import('./renewer/run.ts');
 }

@@ -32,6 +32,8 @@ export interface Settings {
   readonly launcher: boolean;
   /** Whether to run as the volume sidecar instead of fetching credentials. */
   readonly volumes: boolean;
+  /** Whether to run as the log sidecar. */
+  readonly logs: boolean;
   /** Renewal mode: `own` renews this process's credentials, `only` those that another wrote. */
   readonly renew: 'no' | 'own' | 'only';
   /** Interval for polling the cluster for changes, in milliseconds. */
@@ -80,6 +82,8 @@ Attests this pod to the Coordinators, then writes its certificate, key, trust an
                         renew its files (WITAN_RENEW=only)
   --volumes             run as the sidecar that mounts the pod's encrypted volumes, and write
                         no credentials (WITAN_VOLUMES=true)
+  --logs                run as the sidecar that encrypts the other containers' output; needs
+                        no initdata (WITAN_LOGS=true)
   --check SECONDS       poll interval of --volumes, and of a renewer whose Coordinators do not
                         push changes, 1 to 86400 seconds (WITAN_CHECK; default: 60)
   --ready-file FILE     with --renew or --renew-only: keep this file while the certificate is
@@ -122,6 +126,7 @@ const OPTIONS = {
   once: { type: 'boolean' },
   launcher: { type: 'boolean', variable: 'WITAN_LAUNCHER' },
   volumes: { type: 'boolean', variable: 'WITAN_VOLUMES' },
+  logs: { type: 'boolean', variable: 'WITAN_LOGS' },
   renew: { type: 'boolean' },
   'renew-only': { type: 'boolean' },
   check: { type: 'string', variable: 'WITAN_CHECK' },
@@ -145,7 +150,7 @@ export function parseSettings(
   const values = parseFlags(OPTIONS, argv, env, refuse);
   if (values === undefined) return undefined;
   const initdataFile = values.initdata ?? '';
-  if (initdataFile === '')
+  if (initdataFile === '' && values.logs !== true)
     throw usage('--initdata', 'the path of the initdata, here or in WITAN_INITDATA', '');
   const renew = readRenewal(values, env['WITAN_RENEW'] ?? '');
   return {
@@ -158,6 +163,7 @@ export function parseSettings(
     once: values.once ?? false,
     launcher: values.launcher ?? false,
     volumes: values.volumes ?? false,
+    logs: values.logs ?? false,
     waitFor: values['wait-for'] ?? [],
     renew,
     checkMs: readCheck(values.check ?? '60'),

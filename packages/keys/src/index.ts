@@ -151,3 +151,6 @@ export {
   type VolumeDescription,
   type VolumeLabel,
 } from './volume-label-format.ts';
+export { LOG_PREFIX, type LogEntry } from './logs/format.ts';
+export { LogWriter, type LogSource } from './logs/writer.ts';
+export * from './logs/reader.ts';

@@ -49,7 +49,7 @@ export {
   type Sizing,
 } from './objects/machine-size.ts';
 export { measuredSecretKeys } from './held/measured.ts';
-export { EMPTY_GUEST_FILE, INITIALIZER_NAME, OUTPUT_PATH } from './objects/names.ts';
+export { EMPTY_GUEST_FILE, INITIALIZER_NAME, LOGS_NAME, OUTPUT_PATH } from './objects/names.ts';
 export {
   CONTAINER as COORDINATOR_NAME,
   coordinatorDemand,

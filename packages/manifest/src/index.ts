@@ -94,3 +94,4 @@ export * from './history/whole-history.ts';
 
 export * from './audit-log/leaf.ts';
 export * from './audit-log/receipt.ts';
+export * from './log-settings.ts';

@@ -19,6 +19,7 @@ import { GENERATE_COMMANDS } from './generate/command.ts';
 import { HELM_COMMANDS } from './helm/command.ts';
 import { INSTALL_COMMANDS } from './install/command.ts';
 import { JWKS_COMMANDS } from './jwks/command.ts';
+import { LOGS_COMMANDS } from './logs/command.ts';
 import { MANIFEST_COMMANDS } from './manifest/command.ts';
 import { OWNER_COMMANDS } from './owner/command.ts';
 import { POLICY_COMMANDS } from './policy/command.ts';
@@ -53,6 +54,7 @@ export const COMMANDS: readonly Definition[] = [
   ...HELM_COMMANDS,
   ...INSTALL_COMMANDS,
   ...JWKS_COMMANDS,
+  ...LOGS_COMMANDS,
   ...MANIFEST_COMMANDS,
   ...OWNER_COMMANDS,
   ...POLICY_COMMANDS,

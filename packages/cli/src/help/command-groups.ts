@@ -4,7 +4,10 @@ import type { Command } from 'commander';
 /** The names of the commands under each heading, in the order of the help. */
 export const COMMAND_GROUPS: ReadonlyMap<string, readonly string[]> = new Map([
   ['Everyday commands', ['install', 'helm', 'deploy', 'doctor', 'verify']],
-  ['Manage applications', ['application', 'rollback', 'calls', 'secret', 'volume', 'purge']],
+  [
+    'Manage applications',
+    ['application', 'logs', 'rollback', 'calls', 'secret', 'volume', 'purge'],
+  ],
   [
     'Generate and approve manifests',
     ['generate', 'post-render', 'policy', 'set', 'approve', 'approvals', 'owner'],

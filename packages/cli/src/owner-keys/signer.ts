@@ -1,4 +1,5 @@
 /** Signers for owners: a key in a file or in a PKCS #11 token. */
+import type { KeyObject } from 'node:crypto';
 import type { ClusterId, Sha256Hex } from '@witan/core';
 import { loadApprovalKey, ownerKeyKindOf, signJws, spkiFingerprint, spkiOf } from '@witan/keys';
 import type { ApprovalHeader, OwnerKeyKind } from '@witan/manifest';
@@ -17,6 +18,8 @@ export interface Signer {
   readonly kind: OwnerKeyKind;
   /** The cluster that the key file names. */
   readonly clusterId?: ClusterId | undefined;
+  /** Absent for a key in a token. */
+  readonly privateKey?: KeyObject;
   /** @returns a detached JWS */
   readonly sign: (header: ApprovalHeader, content: Uint8Array) => Promise<Uint8Array>;
 }
@@ -45,6 +48,7 @@ async function open(context: CommandContext, source: string): Promise<Signer> {
   return {
     source,
     clusterId,
+    privateKey: key,
     fingerprint: spkiFingerprint(spkiOf(key)),
     kind: ownerKeyKindOf(key),
     sign: (header, content) => signJws(key, header, content),

@@ -73,7 +73,9 @@ function chosenOf({ severity, items }: Kind, review: Review, max: number): reado
   const isCurrent = ({ isNew }: Protection): boolean => isNew || review.proposal !== 'update';
   const fits = review.items.filter(isCurrent).length <= max;
   const needed = items.filter((item) =>
-    fits ? isCurrent(item) : isAdded(item) && (severity === 'missing' || DECISIONS.has(item.id)),
+    fits || item.id === 'log-readers'
+      ? isCurrent(item)
+      : isAdded(item) && (severity === 'missing' || DECISIONS.has(item.id)),
   );
   if (needed.length > 0) return needed;
   if (severity === 'missing') return items.slice(0, 1);

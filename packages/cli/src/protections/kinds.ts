@@ -4,7 +4,7 @@ import { COORDINATORS } from './subjects.ts';
 
 /**
  * `missing` is the level of that name. The level `host` has two severities: `exposed` if the host
- * can read or change the application's data, and `minor` otherwise.
+ * or a reader of logs can get at the application's data, and `minor` otherwise.
  */
 export type Severity = 'missing' | 'exposed' | 'minor' | 'ok';
 
@@ -128,6 +128,7 @@ const EXPOSED: readonly Row[] = [
     'traffic outside the mesh',
     'generate with --mesh, or use TLS with the pod’s certificate',
   ],
+  ['log-readers', 'readers of logs', ''],
   ['mesh-exception', 'mesh exceptions', 'remove what is not needed, and use TLS for the rest'],
 ];
 

@@ -15,6 +15,7 @@ import { COORDINATOR_ITEMS, WORKLOAD_ITEMS, type Items, type Level } from './ite
 import { kindOf } from './kinds.ts';
 import { LAUNCH_ITEMS, launchesOf } from './launches.ts';
 import type { Protection, Review } from './list.ts';
+import { LOG_ITEMS } from './log-items.ts';
 import { callsOf, changedCalls, exceptionsOf, membershipOf } from './mesh.ts';
 import { PEER_POD_ITEMS } from './peer-pod-items.ts';
 import { PLATFORM_ITEMS } from './platform-items.ts';
@@ -78,6 +79,7 @@ function itemsOf(
       ...formerOwnersOf(documents.get(configurationOf(values))?.binding, of),
       ...volumeFindingsOf(subject, of, documents.get(configurationOf(values))),
       ...secretFindingsOf(subject, of),
+      ...apply(LOG_ITEMS, { document: documents.get(configurationOf(values)), owners: of.owners }),
     ];
     const known = new Set(
       (formers.get(subject) ?? []).flatMap((values) => findings(values, before)).map(keyOf),

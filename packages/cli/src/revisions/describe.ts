@@ -2,6 +2,7 @@
 import { fieldsOf, isObject } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
+import { fingerprintOf } from '../logs/readers.ts';
 import { usersOf } from '../secrets/users.ts';
 import type { HeldSource } from './details.ts';
 import type { Draft } from './revision.ts';
@@ -33,10 +34,15 @@ export function describeRevision(
     [...(one?.tags ?? [])].map((tag) => tag.join('@'));
   return [
     ...differences('Namespaces', before?.namespaces, after.namespaces),
-    ...differences('Options', before?.options, after.options),
+    ...differences('Options', before?.options.map(optionText), after.options.map(optionText)),
     ...differences('Image tags', tagsOf(before), tagsOf(after)),
     ...values,
   ];
+}
+
+/** A record has the whole key of a reader, but people compare fingerprints. */
+function optionText(option: string): string {
+  return option.replace(/(?<=^--log-reader=).+/s, fingerprintOf);
 }
 
 /** The differences in the chart's values, which later upgrades can reuse. */

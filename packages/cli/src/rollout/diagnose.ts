@@ -1,7 +1,7 @@
 /** Explains why a workload is not ready, from container states, events and logs. */
 import { CliError } from '../errors.ts';
 import { blockerOf } from '../kubernetes/blockers.ts';
-import { titleOf, type KubeObject } from '../kubernetes/objects.ts';
+import { initdataOf, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import {
   blockingContainer,
   containerText,
@@ -14,6 +14,7 @@ import {
   WARNINGS,
   type Event,
 } from '../kubernetes/pod-status.ts';
+import { logSettingsIn } from '../logs/readers.ts';
 import { progressOf } from './progress.ts';
 import type { Steps } from '../kubernetes/steps.ts';
 
@@ -99,6 +100,7 @@ export async function showLogs(
   for (const pod of workloads.flatMap((workload) => unreadyPods(workload, allPods).slice(0, 1))) {
     const container = blockingContainer(pod);
     if (container === undefined || !hasRun(container)) continue;
+    if (logSettingsIn(initdataOf(pod)).containers.includes(container.name)) continue;
     const { name, namespace } = pod.metadata;
     const where = ['--namespace', namespace, '--container', container.name];
     const argv = ['logs', name, ...where, '--tail', LOG_LINES];

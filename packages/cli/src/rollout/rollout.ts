@@ -7,6 +7,7 @@ import type { Updated } from '../approvals/submit.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
 import { moveToCluster, recordCluster } from '../owner-keys/cluster-line.ts';
 import { keysIn } from '../workspace/stored.ts';
+import { showLastLines } from './last-lines.ts';
 import { applyAdmissionPolicy, copySimulatedKeys } from './namespaces.ts';
 import { digestOf } from './old-pods.ts';
 import { deleteRecreated, type Plan } from './plan.ts';
@@ -92,13 +93,15 @@ export async function rollOut(
     await kubernetes.apply(plan);
   } catch (error) {
     if (!steps.context.signal.aborted) await restore(session, manifest, kubernetes);
+    await showLastLines(session, [...plan.apply, ...(kubernetes.hooks ?? [])]);
     throw error;
   }
   await manifest.unblock?.(session, plan.apply);
   const digests = new Map(manifest.pods);
   for (const hook of kubernetes.hooks ?? []) digests.delete(digestOf(hook));
   if (kubernetes.waits) {
-    await waitForPods(steps, { objects: plan.apply, digests }).catch((error: unknown) => {
+    await waitForPods(steps, { objects: plan.apply, digests }).catch(async (error: unknown) => {
+      await showLastLines(session, plan.apply);
       if (kubernetes.rollback !== undefined)
         steps.noteOnce(`To return to the previous revision: ${kubernetes.rollback}`);
       throw error;

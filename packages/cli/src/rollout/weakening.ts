@@ -6,6 +6,7 @@ import { withRevisions } from '../applications/merge.ts';
 import { initdataIn, partOf } from '../applications/parts.ts';
 import { hasContainers, isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { CliError } from '../errors.ts';
+import { fingerprintOf, logSettingsIn } from '../logs/readers.ts';
 import type { Documents } from '../protections/documents.ts';
 import { missingIn, reviewOf } from '../protections/review.ts';
 import { UNKNOWN_OPTIONS, type Details } from '../revisions/details.ts';
@@ -22,6 +23,7 @@ export interface WeakeningOptions {
   readonly mesh?: boolean;
   readonly holdSecrets?: boolean;
   readonly strict?: boolean;
+  readonly encryptLogs?: boolean;
   readonly policy?: boolean;
   readonly anyCluster?: boolean;
   readonly allowDowngrade?: boolean;
@@ -65,6 +67,7 @@ export function refuseWeakenings(found: readonly Weakening[], options: Weakening
     'hold-secrets': options.holdSecrets === false,
     strict: options.strict === false,
     policy: options.policy === false,
+    'log-readers': options.encryptLogs === true,
     binding: options.anyCluster === true,
     gpu: options.allowDowngrade === true,
   };
@@ -195,6 +198,18 @@ function unknownPods({ part, files }: Details): readonly Weakening[] {
     }));
 }
 
+/** A rollback must not silently bring back a reader of the logs whom owners have removed (I15). */
+function addedReaders(before: Details, after: Details, documents: Documents): readonly Weakening[] {
+  const readersIn = ({ part }: Details): readonly string[] =>
+    [...part.workloads.values()].flatMap(
+      ({ referenceValues: [newest] }) => logSettingsIn(documents.get(initdataIn(newest))).readers,
+    );
+  const known = new Set(readersIn(before));
+  return [...new Set(readersIn(after))]
+    .filter((key) => !known.has(key))
+    .map((key) => ({ id: 'log-readers', text: `the key ${fingerprintOf(key)} can read the logs` }));
+}
+
 /** The keys of the Secrets among these objects, as `NAMESPACE/SECRET/KEY`. */
 export function secretNamesIn(objects: readonly KubeObject[]): readonly string[] {
   return objects
@@ -258,6 +273,7 @@ export function refuseWeakerRevision(
         .filter(isReleased)
         .map((name) => ({ id: 'hold-secrets', text: `${name} is no longer held` })),
       ...dropped,
+      ...addedReaders(current, revision, documents),
     ],
     options,
   );

@@ -1,7 +1,8 @@
 /** The standard input and output of the running command, for files that are named `-`. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { isUtf8 } from 'node:buffer';
-import type { Readable } from 'node:stream';
+import { once } from 'node:events';
+import { addAbortSignal, type Readable } from 'node:stream';
 import { CliError, wrongOption } from '../errors.ts';
 
 /** The name that stands for a standard stream. A file of that name is `./-`. */
@@ -29,11 +30,27 @@ export function withStreams<Result>(streams: Streams, run: () => Result): Result
   return CURRENT.run(streams, run);
 }
 
+/** Standard input, for a command that reads it only once. */
+export function inputStream(): Readable {
+  return CURRENT.getStore()?.stdin ?? process.stdin;
+}
+
+/** Reads no faster than standard output is consumed. @throws after an abort */
+export async function* withBackpressure(
+  input: Readable,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  for await (const chunk of addAbortSignal(signal, input)) {
+    yield chunk as Uint8Array;
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain', { signal });
+  }
+}
+
 /** A copy of all of standard input. @param read is called the first time */
 export async function standardInput(
   read: (stream: Readable) => Promise<Uint8Array>,
 ): Promise<Uint8Array> {
-  const stream = CURRENT.getStore()?.stdin ?? process.stdin;
+  const stream = inputStream();
   const contents = CONTENTS.get(stream) ?? read(stream);
   CONTENTS.set(stream, contents);
   return Uint8Array.from(await contents);

@@ -7,6 +7,7 @@ import { loadFirewall } from '../mesh/firewall.ts';
 import { EXIT_GAVE_UP, EXIT_OK } from '../shared/exit-codes.ts';
 import { copyChecked } from '../shared/files/contents.ts';
 import { writeOutput } from '../shared/files/files.ts';
+import { writeLogFiles } from '../shared/files/logs.ts';
 import { openGate, waitForFiles } from '../shared/gate.ts';
 import type { WorkloadInitdata } from '../shared/initdata.ts';
 import { outputOf, type Pod } from '../shared/pod.ts';
@@ -59,6 +60,7 @@ export async function initialize(
   if (initdata.mesh)
     await writeOutput(outputOf(settings), [{ ...MESH_RESOLVER_FILE, mode: 0o444 }]);
   if (settings.launcher) await writeOutput(outputOf(settings), launcherFiles());
+  if (initdata.logs) await writeLogFiles(outputOf(settings), initdata.logs);
   await openGate(settings.outputDirectory, initdata.isPeerPod);
   return first;
 }

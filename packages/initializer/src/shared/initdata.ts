@@ -14,9 +14,11 @@ import {
   measuredBytesOf,
   readClusterBinding,
   readInitdata,
+  readLogSettings,
   readMeshSettings,
   SETTINGS_ENTRY,
   type ClusterBinding,
+  type LogSettings,
   type MeshSettings,
 } from '@witan/manifest';
 import { importedIn, linkIn, type ContentAccess, type ExpectedContents } from './files/contents.ts';
@@ -51,6 +53,8 @@ export interface WorkloadInitdata extends ClusterBinding {
   readonly tokenFiles: readonly TokenFile[];
   /** Absent in a pod without encrypted volumes. */
   readonly volumes?: PodVolumes;
+  /** Absent in a pod without encrypted logs. */
+  readonly logs?: LogSettings;
 }
 
 /**
@@ -91,6 +95,7 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
     : referenceValuesOf(coordinator.field('referenceValues'));
   const roots = coordinator.field('developmentRoots', []).list(0, REFERENCE_VALUES_MAX);
   const volumes = settings.optional('volumes');
+  const logs = settings.optional('logs');
   const gpus = settings.optional('gpus')?.integer(1, GPU_DEVICES_MAX);
   return {
     workload,
@@ -103,6 +108,7 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
     developmentRoots: [...developmentRootsOf(coordinators), ...roots.map((root) => root.string())],
     ...binding,
     ...(volumes && { volumes: readPodVolumes(volumes, binding) }),
+    ...(logs && { logs: readLogSettings(logs) }),
     tokenFiles: readTokenFiles(settings.field('tokenFiles', [])),
     contents: byFile(settings.field('contents', {}), digestOf),
     modes: byFile(settings.field('modes', {}), modeOf),

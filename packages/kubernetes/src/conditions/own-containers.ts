@@ -19,13 +19,13 @@ import {
 } from '../install/settings.ts';
 import { CONTAINER as COORDINATOR_NAME, DATA_DIRECTORY } from '../install/stateful-set.ts';
 import { COPIER_NAME, INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../objects/names.ts';
-import { OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
+import { LOGS_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
 import { PLATFORM_VARIABLE } from '../objects/peer-pods.ts';
 import { SANDBOX } from '../policy/document.ts';
 import type { ContainerPolicy, MountPolicy, PodPolicy } from '../policy/document.ts';
 import { DEFAULT_PATH, JOB_INDEX, TERMINAL } from '../policy/container/environment.ts';
 import { ownImage } from '../policy/own-images.ts';
-import { isRequired, isVolume, ofContainer, READ_WRITE, unless } from './condition.ts';
+import { isRequired, isVolume, ofContainer, READ_ONLY, READ_WRITE, unless } from './condition.ts';
 import type { Problems } from './condition.ts';
 
 /** What one of these containers may be given. */
@@ -94,6 +94,14 @@ const ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
       variables: [[...PATH, INITDATA, 'WITAN_VOLUMES=true'], COMMON],
       probe: READY_COMMAND,
       mayMount: isInitializerMount,
+    },
+  ],
+  [
+    LOGS_NAME,
+    {
+      command: INITIALIZER,
+      variables: [[...PATH, 'WITAN_LOGS=true'], []],
+      mayMount: (path, mount) => path === OUTPUT_PATH && isVolume(mount, OUTPUT_VOLUME, READ_ONLY),
     },
   ],
   [

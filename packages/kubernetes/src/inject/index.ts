@@ -16,6 +16,7 @@ import { lostWrites } from './volumes/lost-writes.ts';
 import { pinnedContents } from './volumes/pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';
 import { encryptedVolumes } from './volumes/encrypted-volumes.ts';
+import { encryptedLogs } from './encrypted-logs.ts';
 import { gpus } from './gpus.ts';
 import { heldMounts } from './volumes/held-mounts.ts';
 import { imageSettings } from './image-settings.ts';
@@ -56,6 +57,7 @@ export const INJECTORS: readonly Injector[] = [
   startGate,
   initializer,
   renewer,
+  encryptedLogs,
   tokenFiles,
   gpus,
   encryptedVolumes,
@@ -158,7 +160,9 @@ export function inject(injection: Injection): PodDraft {
     template,
     findClaim: related.claimsIn(namespace),
     findHeld: related.findHeldIn(namespace),
-    nativeSidecarsFor: annotations().find((one) => one.needsNativeSidecars && requested(one))?.key,
+    nativeSidecarsFor:
+      annotations().find((one) => one.needsNativeSidecars && requested(one))?.key ??
+      (injection.settings.logReaders && '--encrypt-logs'),
     spec,
     applications,
     previous: new Map(previous.map((one) => [one.value.name, one])),

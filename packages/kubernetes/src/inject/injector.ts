@@ -88,6 +88,8 @@ export interface InjectionSettings {
   readonly network?: NetworkSettings | undefined;
   /** Puts every confidential pod in the service mesh, unless it opts out. */
   readonly mesh?: boolean;
+  /** Turns on encrypted logs: public keys, as DER SubjectPublicKeyInfo in base64. */
+  readonly logReaders?: readonly string[] | undefined;
   /** Held Secrets that are not in the files. */
   readonly externalSecrets?: readonly HeldKeys[] | undefined;
   /** Identifies each held value without revealing it, so that a new value gives new pods. */
@@ -119,7 +121,7 @@ export interface PodDraft extends PodInput {
   /** The containers that an earlier run added. */
   readonly previous: ReadonlyMap<string, InputContainer>;
   readonly requested: Requested;
-  /** The key of an annotation of this pod that needs native sidecars. */
+  /** An option, or the key of an annotation of this pod, that needs native sidecars. */
   readonly nativeSidecarsFor: string | undefined;
   readonly source: PolicySource;
   readonly findClaim: FindClaim;

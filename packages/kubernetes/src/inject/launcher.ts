@@ -5,6 +5,7 @@
  * - It checks the container's /etc/hosts; see hosts-check.ts.
  * - It checks files that are mounted with `subPath`; see single-files.ts.
  * - It fills in the values of Secrets; see secret-variables.ts.
+ * - It sends the main process's output to the log sidecar; see encrypted-logs.ts.
  * - It redirects hidden output to /dev/null. Kata's agent answers a refused read with no bytes,
  *   both runtimes treat that as the end of the stream, and the container's pipe would fill up.
  *
@@ -59,10 +60,13 @@ function injectInto(pod: PodDraft, container: InputContainer, keys: readonly str
   const variables = variablesToFill(container);
   const expanded = (word: string): string =>
     isHook ? word : expandStatic(word, (name) => variables.get(name));
+  const { name: ownName } = container.value;
+  const log = isMain && hasEncryptedLog(pod, ownName) ? ownName : undefined;
   const steps = {
+    log,
     // Only at the start: afterwards the file is the application's to change.
     checksHosts: isMain && checksHostsOf(pod, container),
-    discardsOutput: pod.isEnforced && !pod.source.logs.has(container.value.name),
+    discardsOutput: log === undefined && pod.isEnforced && !pod.source.logs.has(ownName),
     files: filesToCheck(container),
     variables: [...variables.keys()],
     fillsArguments: [...own, ...args].map(expanded).some(hasPlaceholder),
@@ -76,6 +80,11 @@ function injectInto(pod: PodDraft, container: InputContainer, keys: readonly str
     command = [...start, ...imageCommand(container, pod.source.imageOf)];
   }
   if (!isDeepStrictEqual(command, before)) Object.assign(owner.value, { command });
+}
+
+/** Whether the log sidecar gets the output of this application container. */
+export function hasEncryptedLog({ settings, source }: PodDraft, container: string): boolean {
+  return settings.logReaders !== undefined && !source.logs.has(container);
 }
 
 /** Whether the container's command starts with the launcher. */

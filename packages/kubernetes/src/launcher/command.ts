@@ -5,6 +5,8 @@ import { OUTPUT_PATH } from '../objects/names.ts';
 export interface LauncherSteps {
   readonly checksHosts: boolean;
   readonly discardsOutput: boolean;
+  /** The name under which the log sidecar gets the output. */
+  readonly log?: string | undefined;
   /** Files from the host that it compares with their verified copies. */
   readonly files: readonly string[];
   /** Environment variables whose placeholders it replaces. */
@@ -30,6 +32,7 @@ const NAMES: readonly (readonly [path: string, checksHosts: boolean, discardsOut
 ];
 const FROM_OWNER = '--';
 const FROM_IMAGE = '--from-image';
+const LOG = '--log=';
 const FILE = '--file=';
 const VARIABLE = '--variable=';
 const ARGUMENTS = '--arguments';
@@ -41,6 +44,7 @@ export function launcherWords(steps: LauncherSteps, isFromImage: boolean): reado
       ([, hosts, output]) => hosts === steps.checksHosts && output === steps.discardsOutput,
     ) ?? [];
   const options = [
+    ...(steps.log === undefined ? [] : [LOG + steps.log]),
     ...steps.files.map((file) => FILE + file),
     ...steps.variables.map((name) => VARIABLE + name),
     ...(steps.fillsArguments ? [ARGUMENTS] : []),
@@ -61,6 +65,7 @@ export function parseLaunch<Word>(words: readonly Word[]): Launch<Word> | undefi
   return {
     checksHosts: name[1],
     discardsOutput: name[2],
+    log: valuesOf(LOG)[0],
     files: valuesOf(FILE),
     variables: valuesOf(VARIABLE),
     fillsArguments: options.some((word) => word === ARGUMENTS),

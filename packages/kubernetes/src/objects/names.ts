@@ -8,6 +8,8 @@ export const RENEWER_NAME: string = 'witan-renewer';
 export const COPIER_NAME: string = 'witan-sub-paths';
 /** Name of the sidecar that opens encrypted volumes. */
 export const VOLUMES_NAME: string = 'witan-volumes';
+/** The sidecar that encrypts the other containers' output. */
+export const LOGS_NAME: string = 'witan-logs';
 
 /** Name of the volume with certificate, key and secrets. */
 export const OUTPUT_VOLUME: string = 'witan';

@@ -45,10 +45,16 @@ function describeContainer(one: ContainerPolicy): readonly string[] {
     ...one.devices.map((path) => `${path}: a block device of the host`),
     one.gpus > 0 ? `GPUs: ${one.gpus}, passed through by the host` : '',
     ...one.commands.map((command) => `the host may run in it ${describeCommand(command)}`),
-    one.logs ? 'the host reads its output' : 'its output stays in the guest',
+    one.logs ? 'the host reads its output' : hiddenOutputOf(one.arguments),
     after.length === 0 ? '' : `starts after ${after.join(', ')}`,
     one.neededBy.length === 0 ? '' : `may not be ended while there is ${one.neededBy.join(', ')}`,
   ].filter((line) => line !== '');
+}
+
+function hiddenOutputOf(command: readonly PolicyText[]): string {
+  return parseLaunch(command)?.log === undefined
+    ? 'its output stays in the guest'
+    : 'its output leaves the guest encrypted';
 }
 
 function describeCommand(command: readonly PolicyText[]): string {
@@ -61,6 +67,7 @@ function describeCommand(command: readonly PolicyText[]): string {
     steps.variables.length > 0 && `${steps.variables.map(quoted).join(', ')} filled in`,
     steps.fillsArguments && 'arguments filled in',
     steps.discardsOutput && 'output discarded',
+    steps.log !== undefined && 'output sent to the log sidecar',
   ];
   const program = words.slice(words.length - steps.command.length).join(' ');
   return `${program} (${done.filter(Boolean).join(' and ')} by ${words[0]})`;

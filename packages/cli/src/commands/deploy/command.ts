@@ -25,6 +25,7 @@ export const WEAKENING: Flags = {
   '--no-mesh': 'take the pods out of the mesh (default: as the previous revision)',
   '--no-hold-secrets': 'give held Secrets to the host (default: as the previous revision)',
   '--no-strict': 'stop using --strict (default: as the previous revision)',
+  '--no-encrypt-logs': 'stop encrypting logs to anyone (default: as the previous revision)',
   '--allow-lost-writes': 'allow writable claims that are not encrypted, whose writes are lost',
   ...RESTORING,
 };

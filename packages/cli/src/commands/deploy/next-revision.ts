@@ -4,6 +4,7 @@ import { findCopies, type SecretKey } from '@witan/kubernetes';
 import { onlyApplication } from '../../applications/parts.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { objectsIn, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { namedReaders } from '../../logs/readers.ts';
 import { recordsFor } from '../../protections/launches.ts';
 import {
   isNamed,
@@ -51,13 +52,14 @@ export interface Generated {
 }
 
 const EXPOSE = '--expose-secret=';
+const LOG_READER = '--log-reader=';
 const RUNTIME_CLASS = '--runtime-class=';
 
 /** Adds the current revision's options: a forgotten flag must not remove a protection (I13). */
-export function withInherited<Options extends RevisionOptions>(
+export async function withInherited<Options extends RevisionOptions>(
   options: Options,
   current: Revision | undefined,
-): Options {
+): Promise<Options> {
   const before = current?.options ?? [];
   if (before.includes('--config') && options.config === undefined) {
     const expected = 'the configuration file, as for the previous revision';
@@ -67,10 +69,13 @@ export function withInherited<Options extends RevisionOptions>(
     before.filter((one) => one.startsWith(flag)).map((one) => one.slice(flag.length));
   const switches = Object.entries(PROTECTIVE).filter(([, name]) => before.includes(`--${name}`));
   const [runtimeClass] = valuesOf(RUNTIME_CLASS);
+  const isLogReaderKept = options.logReader === undefined && options.encryptLogs !== false;
   return {
     ...Object.fromEntries(switches.map(([key]) => [key, true])),
     ...(runtimeClass !== undefined && { runtimeClass }),
+    ...((before.includes('--encrypt-logs') || options.logReader) && { encryptLogs: true }),
     ...options,
+    logReaderKeys: isLogReaderKept ? valuesOf(LOG_READER) : await namedReaders(options),
     exposeSecret: [...new Set([...valuesOf(EXPOSE), ...(options.exposeSecret ?? [])])].toSorted(),
   };
 }
@@ -84,6 +89,8 @@ export function recordedOptions(options: RevisionOptions): readonly string[] {
     strict === true && '--strict',
     config !== undefined && '--config',
     runtimeClass !== undefined && RUNTIME_CLASS + runtimeClass,
+    options.encryptLogs === true && '--encrypt-logs',
+    ...(options.logReaderKeys ?? []).map((key) => LOG_READER + key),
     ...exposeSecret.map((name) => EXPOSE + name),
   ].filter((one) => one !== false);
 }

@@ -51,6 +51,8 @@ export const WORKLOAD_SETTINGS: Flags = {
   '--no-application-calls': 'allow only the calls that annotations list',
   ...VERBOSE,
   '--hold-secrets': 'keep the values of all Secrets from the host; see witan secret set',
+  '--encrypt-logs': 'encrypt the containers’ output to the owners; see witan logs',
+  '--log-reader <file>': repeatable('encrypt it to this public key instead'),
   '--strict': 'refuse images and volumes that the host could replace',
 };
 

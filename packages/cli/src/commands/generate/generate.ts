@@ -73,6 +73,7 @@ import {
 } from '../../reference-values/reference-values-file.ts';
 import type { ContainerRuntime } from '@witan/kubernetes/settings';
 import { SIMULATED_WARNING, type Output } from '../../output/printer.ts';
+import { chooseReaders, type LogOptions } from '../../logs/readers.ts';
 import { Problems } from '../../problems.ts';
 import { storedReferenceValues } from '../../workspace/stored.ts';
 
@@ -84,6 +85,7 @@ export interface GenerateOptions
     BindingOptions,
     KeyBrokerOptions,
     AdaptOptions,
+    LogOptions,
     ApplyOptions,
     FindingOptions {
   readonly file: readonly string[];
@@ -298,7 +300,8 @@ async function prepare(
   const image = await initializerImageOf(context, options, values);
   const adapted = await adapt(readSources(input.files, problems.report), options, input, problems);
   const { held, externalSecrets, encryptedClaims, kubernetesMinor } = adapted;
-  const named = { ...options, initializerImage: image, externalSecrets };
+  const logReaders = await chooseReaders(options, input.ownership.owners);
+  const named = { ...options, initializerImage: image, externalSecrets, logReaders };
   const pinned = await pinImages(context, adapted.sources, named, values, problems.report);
   const { sources, images, initializerImage } = pinned;
   const heldIds = problems.isEmpty ? await options.identifyHeld?.(held) : undefined;
@@ -308,6 +311,7 @@ async function prepare(
     ...commonSettings(options, input),
     externalSecrets,
     heldIds,
+    logReaders,
     kubernetesMinor,
     coordinator: {
       endpoints: endpointsIn(options) ?? values.coordinatorEndpoints,

@@ -54,6 +54,7 @@ export interface ImageSourceOptions {
 interface PinOptions extends ImageSourceOptions {
   /** Held Secrets that are not in the files. */
   readonly externalSecrets?: readonly HeldKeys[];
+  readonly logReaders?: readonly string[] | undefined;
 }
 
 /** A deployment with its images. */
@@ -79,7 +80,7 @@ const ALTERNATIVES =
   'in which the host can run any program';
 const FOR_ENTRYPOINT =
   'or give --image-configurations FILE, or set the command of the container: ' +
-  'the launcher that fills in its held variables has to know which program to run';
+  'the launcher for held variables and encrypted logs has to know which program to run';
 
 /** The places where images are looked up. */
 interface Lookup {
@@ -266,13 +267,18 @@ function withAnswers(
   return { sources: withImages(sources, failed), images: withPlaceholder(images) };
 }
 
-/** A container without a command needs its image's to get a held variable, on any hardware. */
+/** A container without a command needs its image's to use the launcher, on any hardware. */
 async function readEntrypoints(
   sources: readonly Source[],
-  { namespace = 'default', imageConfigurations, externalSecrets }: PinOptions,
+  { namespace = 'default', imageConfigurations, externalSecrets, logReaders }: PinOptions,
   lookup: Lookup,
 ): Promise<Pick<PinnedDeployment, 'sources' | 'images' | 'entrypoints'>> {
-  const references = imagesForLauncher(sources, namespace, externalSecrets);
+  const references = imagesForLauncher(
+    sources,
+    namespace,
+    externalSecrets,
+    logReaders !== undefined,
+  );
   if (references.length === 0) return { sources, images: undefined };
   const known = await readKnown(imageConfigurations);
   const wanted = references

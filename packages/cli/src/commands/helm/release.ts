@@ -7,17 +7,12 @@ import type { KubeObject } from '../../kubernetes/objects.ts';
 import { openSession, type SessionOptions } from '../deploy/session.ts';
 import type { Session } from '../../rollout/session.ts';
 import { Steps } from '../../kubernetes/steps.ts';
+import { secondsIn } from '../../duration.ts';
 import { wrongOption } from '../../errors.ts';
 import { currentNamespace } from '../../kubectl/kubeconfig.ts';
 import { KubernetesPods } from '../../kubectl/pods.ts';
 import { openWorkspace } from '../../workspace/workspace.ts';
-import {
-  isOn,
-  parseArguments,
-  refuseHelmCredentials,
-  secondsIn,
-  type HelmArguments,
-} from './arguments.ts';
+import { isOn, parseArguments, refuseHelmCredentials, type HelmArguments } from './arguments.ts';
 import { Helm } from './client.ts';
 import type { RevisionOptions } from '../deploy/next-revision.ts';
 

@@ -37,7 +37,7 @@ const NAMESAKES: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 /** A flag without a value, other than Helm's global switches. */
 const BARE_FLAG = /^(?!--(?:debug|kube-insecure-skip-tls-verify)$)(?:--[^= ]+|-.)$/;
-const PROTECTIVE = /^--(?:mesh|hold-secrets|strict|config|all|selector)$/;
+const PROTECTIVE = /^--(?:mesh|hold-secrets|encrypt-logs|log-reader|strict|config|all|selector)$/;
 
 /**
  * @param argv the arguments after `helm`

@@ -16,7 +16,7 @@ export async function chooseSettings(
   { application, current }: Revisions,
 ): Promise<Settings> {
   const { session, helm, isDryRun } = job;
-  const options = withInherited(job.options, current);
+  const options = await withInherited(job.options, current);
   // Nothing shows that the host has replayed an older record with the same pods.
   if (current?.helm && !current.files.has(RENDERING_FILE)) {
     session.steps.noteOnce(
