@@ -6,6 +6,7 @@
 import { fuzzAll as fuzzEvidence } from './attestation/run.ts';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
+import { logTargets } from './logs.ts';
 import { crlPatchTargets } from './crl-patches.ts';
 import { meshTargets } from './mesh.ts';
 import { azureTargets } from './azure.ts';
@@ -57,6 +58,7 @@ async function main(): Promise<number> {
     ...policyTargets(),
     ...kataTargets(),
     ...dnsTargets(),
+    ...logTargets(),
     ...crlPatchTargets(),
     ...meshTargets(),
     ...tokenTargets(),

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { fuzzAll } from './client/run.ts';
 import { dnsTargets } from './dns.ts';
+import { logTargets } from './logs.ts';
 import { crlPatchTargets } from './crl-patches.ts';
 import { meshTargets } from './mesh.ts';
 import { azureTargets } from './azure.ts';
@@ -21,6 +22,7 @@ it('refuses damaged files with typed errors that hold no secret (I10)', async ()
     ...policyTargets(),
     ...kataTargets(),
     ...dnsTargets(),
+    ...logTargets(),
     ...crlPatchTargets(),
     ...meshTargets(),
     ...tokenTargets(),

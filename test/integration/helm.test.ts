@@ -236,7 +236,7 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     const shared = await fails(deploy(PASSWORD, '--hold-secrets'), 'CLI_PROTECTION_DROPPED');
     expect(shared.stderr).toContain('default/reader gets a placeholder');
     await succeeds(deploy(PASSWORD, '--hold-secrets --allow-weaker other-users'));
-    await succeeds(deploy(PASSWORD, '--mesh'));
+    await succeeds(deploy(PASSWORD, `--mesh --log-reader ${host.path('keys/bob.pub.pem')}`));
     const before = await active();
     await succeeds(deploy(PASSWORD));
     await fails(deploy('', '--namespace staging'), 'CLI_NAMESPACE_CHANGED');

@@ -69,6 +69,7 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
   [/^secret set --(from-file|salt-file)/, '--owner-key alice.pem'],
   [/^backup /, '<file> backup'],
   [/^endorsements push /, '<file> bundle.json'],
+  [/^logs /, '--key alice.pem'],
   [/^calls /, '--owner-key alice.pem'],
   [/^backup save /, '<file> another-backup'],
   [/^backup restore --(key|share|owner-key)/, '--accept-loss true'],

@@ -11,6 +11,7 @@ import { chartsScenario } from './charts.ts';
 import { checkScenario, guideScenario } from './check.ts';
 import { closedGuestScenario } from './closed-guest.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
+import { logsScenario } from './logs.ts';
 import { peerPodsScenario } from './peer-pods.ts';
 import { powerCutScenario } from './power-cut.ts';
 import { secretUsesScenario } from './secret-uses.ts';
@@ -24,6 +25,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'redirected-pull': redirectedPull,
   'killed-initializer': killedInitializer,
   'secret-uses': secretUsesScenario,
+  logs: logsScenario,
   'policy-mutants': policyMutants,
   charts: chartsScenario,
   'peer-pods': peerPodsScenario,

@@ -1,5 +1,5 @@
 /** Who can read a pod's logs: from the options of a deployment, and in a pod's initdata. */
-import { createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto';
+import { createPublicKey, type KeyObject } from 'node:crypto';
 import { fieldsOf } from '@witan/core';
 import { loadApprovalPublicKey, ownerKeyKindOf, spkiFingerprint, spkiOf } from '@witan/keys';
 import { KeysError, loadShareOwnerPublicKey } from '@witan/keys';
@@ -57,7 +57,7 @@ export async function chooseReaders(
     .map(({ publicKey: key }) =>
       typeof key === 'string'
         ? loadApprovalPublicKey(key)
-        : createPublicKey({ key: key as JsonWebKey, format: 'jwk' }),
+        : createPublicKey({ key: fieldsOf(key), format: 'jwk' }),
     )
     .filter((key) => ownerKeyKindOf(key) !== 'ed25519');
   const readers = named.length > 0 ? named : encoded(ofOwners);

@@ -2,7 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isOn, parseArguments } from '../../src/commands/helm/arguments.ts';
-import { refuseHelmCredentials, secondsIn } from '../../src/commands/helm/arguments.ts';
+import { refuseHelmCredentials } from '../../src/commands/helm/arguments.ts';
+import { secondsIn } from '../../src/duration.ts';
 import { byRelease } from '../../src/commands/helm/releases.ts';
 import { assignmentsIn } from '../../src/commands/helm/value-files.ts';
 import { parse } from '../../src/program.ts';
@@ -91,7 +92,7 @@ describe('arguments', () => {
 
   it('have the durations of Helm', () => {
     const durations = ['0', '0s', '90', '1h2m3s', '.5m', '1500ms'];
-    expect(durations.map(secondsIn)).toEqual([0, 0, 90, 3723, 30, 2]);
+    expect(durations.map((one) => secondsIn(one))).toEqual([0, 0, 90, 3723, 30, 2]);
     for (const wrong of ['', '-1s', '5x', '1m30'])
       expect(() => secondsIn(wrong)).toThrow(expect.objectContaining({ code: 'CLI_USAGE' }));
   });
