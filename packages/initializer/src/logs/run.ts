@@ -14,8 +14,8 @@ import { fifosOf, LOG_SETTINGS_FILE } from '../shared/files/logs.ts';
 import type { Invocation } from '../shared/startup.ts';
 
 /** Polling puts many lines into one record, which saves signatures and hides their lengths. */
-const POLL_MS = 100;
-/** After this much text in one round, the next one starts at once. */
+const POLL_MS = 200;
+/** After this much text in one round, the interval starts again from one millisecond. */
 const BUSY_CHARS = 512 * 1024;
 const HEARTBEAT_MS = 30_000;
 /** The launcher's size of a FIFO, so that one read empties it. */
@@ -27,11 +27,10 @@ type Seal = (kind: LogEntry['kind'], container?: string, data?: Buffer) => strin
 /** Runs until the pod stops. @returns the exit code */
 export async function run({ settings, shutdown: { signal } }: Invocation): Promise<number> {
   const directory = settings.outputDirectory;
-  const wait = (ms: number): Promise<void> => pause(ms, signal).catch(() => undefined);
   // The initializer writes this file after the credentials and the FIFOs.
   while (!existsSync(join(directory, LOG_SETTINGS_FILE))) {
     if (signal.aborted) return EXIT_OK;
-    await wait(POLL_MS);
+    await pause(POLL_MS, signal);
   }
   const read = (name: string): string => readFileSync(join(directory, name), 'utf8');
   const { readers, containers } = JSON.parse(read(LOG_SETTINGS_FILE)) as LogSettings;
@@ -42,7 +41,7 @@ export async function run({ settings, shutdown: { signal } }: Invocation): Promi
     writer.write({ kind, time: Date.now(), container, data });
   const buffer = Buffer.alloc(FIFO_BYTES);
   const polls = containers.map((name) => openContainer(directory, name, buffer, seal));
-  for (let nextHeartbeat = 0, isLast = false; !isLast;) {
+  for (let nextHeartbeat = 0, intervalMs = POLL_MS, isLast = false; !isLast;) {
     isLast = signal.aborted;
     let text = polls.map((poll) => poll()).join('');
     if (isLast || performance.now() >= nextHeartbeat) {
@@ -50,7 +49,8 @@ export async function run({ settings, shutdown: { signal } }: Invocation): Promi
       nextHeartbeat = performance.now() + HEARTBEAT_MS;
     }
     if (text !== '') await new Promise((resolve) => process.stdout.write(text, 'latin1', resolve));
-    await wait(text.length < BUSY_CHARS ? POLL_MS : 1);
+    intervalMs = text.length < BUSY_CHARS ? Math.min(2 * intervalMs, POLL_MS) : 1;
+    await pause(intervalMs, signal);
   }
   return EXIT_OK;
 }

@@ -1,6 +1,6 @@
 /** Encrypts and signs the records of one log stream. */
-import { createCipheriv, createPublicKey, randomBytes, type KeyObject } from 'node:crypto';
-import { signP256, spkiFingerprint } from '../p256.ts';
+import { createCipheriv, createPublicKey, createSecretKey, randomBytes, sign, type KeyObject } from 'node:crypto';
+import { spkiFingerprint } from '../p256.ts';
 import { ENTRY_HEAD_BYTES, KEY_TYPE, KINDS, LOG_PREFIX, nonceOf, streamIdOf } from './format.ts';
 import type { LogEntry } from './format.ts';
 
@@ -20,7 +20,9 @@ export interface LogSource {
 
 /** One stream, with a key of its own. */
 export class LogWriter {
-  readonly #key: Buffer;
+  readonly #key: KeyObject;
+  /** Holds any record. Reused, because allocating costs more than encrypting. */
+  readonly #buffer: Buffer;
   readonly #privateKey: KeyObject;
   readonly #stream: string;
   readonly #keyRecord: string;
@@ -28,7 +30,8 @@ export class LogWriter {
   #sinceKeyRecord = { chars: Infinity, heartbeats: 0 };
 
   private constructor(key: Buffer, privateKey: KeyObject, keyBody: string) {
-    this.#key = key;
+    this.#key = createSecretKey(key);
+    this.#buffer = Buffer.alloc(keyBody.length + 2 * DATA_BYTES_MAX);
     this.#privateKey = privateKey;
     this.#stream = streamIdOf(keyBody);
     this.#keyRecord = this.#signed('key', keyBody);
@@ -67,22 +70,28 @@ export class LogWriter {
 
   #sealed({ kind, time, container }: LogEntry, data: Buffer): string {
     const sequence = this.#sequence++;
-    const head = Buffer.alloc(ENTRY_HEAD_BYTES + container.length);
-    head.writeUInt8(KINDS.indexOf(kind), 0);
-    head.writeUIntBE(time, 1, 6);
-    head.writeUInt8(container.length, 7);
-    head.write(container, ENTRY_HEAD_BYTES, 'latin1');
+    const buffer = this.#buffer;
+    buffer.writeUInt8(KINDS.indexOf(kind), 0);
+    buffer.writeUIntBE(time, 1, 6);
+    buffer.writeUInt8(container.length, 7);
+    const start = ENTRY_HEAD_BYTES + buffer.write(container, ENTRY_HEAD_BYTES, 'latin1');
+    const length = start + data.copy(buffer, start);
     const cipher = createCipheriv('aes-256-gcm', this.#key, nonceOf(sequence));
     cipher.setAAD(Buffer.from(this.#stream));
-    const parts = [cipher.update(head), cipher.update(data), cipher.final(), cipher.getAuthTag()];
-    return this.#signed(String(sequence), Buffer.concat(parts).toString('base64url'));
+    // GCM holds no bytes back, so this overwrites all of the plaintext.
+    cipher.update(buffer.subarray(0, length)).copy(buffer);
+    cipher.final();
+    const end = length + cipher.getAuthTag().copy(buffer, length);
+    return this.#signed(String(sequence), buffer.toString('base64url', 0, end));
   }
 
   /** Every reader knows the stream's key, so only a signature proves who wrote a record. */
   #signed(place: string, body: string): string {
-    const text = `${LOG_PREFIX}.${this.#stream}.${place}.${body}`;
-    const signature = Buffer.from(signP256(this.#privateKey, Buffer.from(text, 'latin1')));
-    return `${text}.${signature.toString('base64url')}\n`;
+    const head = `${LOG_PREFIX}.${this.#stream}.${place}.`;
+    const start = this.#buffer.write(head, 'latin1');
+    const bytes = this.#buffer.subarray(0, start + this.#buffer.write(body, start, 'latin1'));
+    const signature = sign('sha256', bytes, { key: this.#privateKey, dsaEncoding: 'ieee-p1363' });
+    return `${head}${body}.${signature.toString('base64url')}\n`;
   }
 }
 
