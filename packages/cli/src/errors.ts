@@ -5,6 +5,8 @@ import { EXIT, type ExitCode } from './exit-codes.ts';
 const FAILED_ERRORS = {
   CLI_CALLS_NOT_APPROVED:
     'the rules were not confirmed, or differ from those of the dry run, and nothing was sent; review them with --dry-run, and leave out a call with --except',
+  CLI_LOGS_PENDING:
+    'the pod is still starting, or its log was just rotated; use --follow, or try again in five minutes',
   CLI_DEPLOYMENT_REJECTED:
     'Kubernetes would reject the deployment, so the manifest was not changed; fix the errors above and rerun the command',
   CLI_ENDORSEMENTS_NOT_PUSHED:

@@ -82,7 +82,7 @@ async function compare(directory: string, seconds: number) {
 
 const { values } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '10' },
+    seconds: { type: 'string', default: '20' },
     json: { type: 'boolean' },
     help: { type: 'boolean' },
   },

@@ -58,6 +58,7 @@ async function deploy(rig: Rig, owner: Owner, hidden: string, shown: string): Pr
     '--namespace=logs',
     '--application=logs',
     '--encrypt-logs',
+    '--show-logs',
   ]);
   owner.write('deploy.log', stderr);
   assert.equal(code, 1, stderr);

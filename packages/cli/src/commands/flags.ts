@@ -82,3 +82,8 @@ export const RESTORING: Flags = {
   '--allow-namespace <name>': repeatable('namespace in which the application does not run yet'),
   '--allow-weaker <id>': repeatable('protection that the application may lose'),
 };
+
+/** For commands that roll out an application. */
+export const SHOW_LOGS: Flags = {
+  '--show-logs': 'after a failure, print decrypted log lines even without a terminal',
+};

@@ -10,6 +10,8 @@ export interface LogAccess {
   readonly isTrusted: (root: X509Certificate) => Promise<boolean> | boolean;
   /** If set, the streams of other workloads count as forged. */
   readonly workload?: string | undefined;
+  /** If set, the streams of other pods get a warning. */
+  readonly hostname?: string | undefined;
 }
 
 const LINE_CHARS_MAX = 256 * 1024;
@@ -54,10 +56,10 @@ export class LogDecoder {
       const text = `lines that are not log records were ignored: ${this.#otherLines}`;
       this.#emit({ kind: 'warning', text });
     }
-    if (this.#withoutKey > 0) {
-      const text =
-        `records without their key record: ${this.#withoutKey}; include more of the log, or ` +
-        'try again when the pod has repeated that record';
+    if (liveAt !== undefined && this.#streams.size === 0) {
+      this.#emit({ kind: 'pending', text: 'the log has no key record yet' });
+    } else if (this.#withoutKey > 0) {
+      const text = `records without their key record: ${this.#withoutKey}; include more of the log`;
       this.#emit({ kind: 'missing', text });
     } else if (this.#streams.size === 0) {
       this.#emit({ kind: 'missing', text: 'the input has no encrypted log' });
@@ -92,7 +94,7 @@ export class LogDecoder {
   async #open(record: LogRecord): Promise<void> {
     const header = readLogHeader(record);
     if (header === undefined) return this.#forged('has an invalid key record');
-    const { keys, isTrusted, workload = header.workload } = this.#access;
+    const { keys, isTrusted, workload = header.workload, hostname = header.pod } = this.#access;
     const waiting = this.#waiting.get(record.stream) ?? [];
     this.#waiting.delete(record.stream);
     this.#withoutKey -= waiting.length;
@@ -109,6 +111,8 @@ export class LogDecoder {
     }
     const stream = new LogStream(header, key, this.#emit);
     this.#streams.set(record.stream, stream);
+    if (!`${header.pod}.`.startsWith(`${hostname}.`))
+      stream.report('warning', `this is not the pod ${hostname}`);
     for (const one of waiting) this.#pass(one, stream);
   }
 

@@ -1,5 +1,6 @@
 /** Gets a pod's encrypted log from Kubernetes. */
 import { once } from 'node:events';
+import { fieldsOf } from '@witan/core';
 import { LOGS_NAME } from '@witan/kubernetes';
 import type { CommandContext } from '../context.ts';
 import { errorsIn } from '../kubectl/kubectl-messages.ts';
@@ -16,6 +17,12 @@ const ERROR_CHARS_MAX = 8192;
 export function statusOf({ status = {} }: KubeObject, name: string): ContainerStatus | undefined {
   const { initContainerStatuses = [], containerStatuses = [] } = status;
   return [...initContainerStatuses, ...containerStatuses].find((one) => one.name === name);
+}
+
+/** The name under which the pod writes its log. */
+export function hostnameOf({ metadata, spec }: KubeObject): string {
+  const { hostname } = fieldsOf(spec);
+  return typeof hostname === 'string' ? hostname : metadata.name.slice(0, 63).replace(/[-.]+$/, '');
 }
 
 /** Reads all that the kubelet serves. @throws CliError CLI_KUBECTL_FAILED */

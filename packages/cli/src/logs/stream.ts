@@ -15,7 +15,8 @@ export interface ContainerEvent {
 
 /** Only a `warning` can occur when the reader has a whole, unchanged log. */
 export interface Finding {
-  readonly kind: 'forged' | 'missing' | 'reordered' | 'repeated' | 'unreadable' | 'warning';
+  readonly kind:
+    'forged' | 'missing' | 'reordered' | 'repeated' | 'unreadable' | 'pending' | 'warning';
   readonly text: string;
 }
 

@@ -3,7 +3,7 @@ import { CodedError, describeError } from '@witan/core';
 import { initdataOf, type KubeObject } from '../kubernetes/objects.ts';
 import { blockingContainer, hasRun } from '../kubernetes/pod-status.ts';
 import { LogDecoder } from '../logs/decoder.ts';
-import { readPodLog } from '../logs/pod-log.ts';
+import { hostnameOf, readPodLog } from '../logs/pod-log.ts';
 import { logSettingsIn } from '../logs/readers.ts';
 import { trustedRoots } from '../logs/roots.ts';
 import type { Emit } from '../logs/stream.ts';
@@ -46,7 +46,11 @@ async function showContainer(session: Session, pod: KubeObject, container: strin
   const { context } = steps;
   const { name, namespace } = pod.metadata;
   steps.show('witan', ['logs', name, '--namespace', namespace, '--container', container]);
+  // The host chooses which lines these are, and may be able to read the log of a pipeline.
+  if (context.ask === undefined && session.showsLogs !== true)
+    return steps.noteOnce('Without a terminal, that command runs only with --show-logs.');
   const access = {
+    hostname: hostnameOf(pod),
     keys: (await openSigners(context, session.keys)).flatMap(({ privateKey }) => privateKey ?? []),
     isTrusted: await trustedRoots(context, workspace.cluster),
     workload: String(initdataOf(pod)?.settings['workload']),

@@ -20,6 +20,8 @@ export interface Session extends Owners {
   /** A file with the manifest that the change builds on, if there is one. */
   readonly keep: string | undefined;
   readonly version: KubernetesVersion | undefined;
+  /** Whether a failed rollout may print decrypted lines without a terminal. */
+  readonly showsLogs?: boolean;
 }
 
 /** Files with the keys of owners. */

@@ -23,7 +23,8 @@ export interface WeakeningOptions {
   readonly mesh?: boolean;
   readonly holdSecrets?: boolean;
   readonly strict?: boolean;
-  readonly encryptLogs?: boolean;
+  /** Whether `--encrypt-logs` or `--log-reader` was given, and not only inherited. */
+  readonly namesLogReaders?: boolean;
   readonly policy?: boolean;
   readonly anyCluster?: boolean;
   readonly allowDowngrade?: boolean;
@@ -67,7 +68,7 @@ export function refuseWeakenings(found: readonly Weakening[], options: Weakening
     'hold-secrets': options.holdSecrets === false,
     strict: options.strict === false,
     policy: options.policy === false,
-    'log-readers': options.encryptLogs === true,
+    'log-readers': options.namesLogReaders === true,
     binding: options.anyCluster === true,
     gpu: options.allowDowngrade === true,
   };
@@ -273,7 +274,7 @@ export function refuseWeakerRevision(
         .filter(isReleased)
         .map((name) => ({ id: 'hold-secrets', text: `${name} is no longer held` })),
       ...dropped,
-      ...addedReaders(current, revision, documents),
+      ...addedReaders(unfinished ?? current, revision, documents),
     ],
     options,
   );

@@ -65,23 +65,39 @@ it('names every reader even in the short list of protections (I13)', async () =>
 });
 
 it('keeps the readers in the next revision until an option changes them', async () => {
-  const next = async (options: readonly string[], given: Partial<RevisionOptions> = {}) =>
-    recordedOptions(await withInherited(given as RevisionOptions, { options } as Revision));
+  const next = async (
+    options: readonly string[],
+    given: Partial<RevisionOptions> = {},
+    unfinished?: Revision,
+  ) =>
+    recordedOptions(
+      await withInherited(given as RevisionOptions, {
+        current: { options } as Revision,
+        unfinished,
+      }),
+    );
   const first = await next([], { logReader: [bob] });
   expect(first).toEqual(['--encrypt-logs', `--log-reader=${BOB}`]);
   expect(await next(first)).toEqual(first);
   expect(await next(first, { encryptLogs: true })).toEqual(first);
   expect(await next(first, { logReader: [desk.path('alice.pub.pem')] })).not.toContain(first[1]);
   expect(await next(first, { encryptLogs: false })).toEqual([]);
+  const none: readonly string[] = [];
+  expect(await next(first, {}, { options: none } as Revision)).toEqual([]);
   expect(await next([])).toEqual([]);
 });
 
-it('rolls back to a removed reader only with --allow-weaker (I15)', async () => {
+it.each(['finished', 'failed'])('keeps a reader out after a %s removal (I15)', async (state) => {
   const before = await fixture.forRollout(WEB, { logReader: [bob] });
   const now = await fixture.forRollout(WEB, { encryptLogs: true });
   const revisions = new Revisions('shop', { deployment: { manifest: now.merged } } as Reader);
-  revisions.begin(revisionOfPart(revisions, now.part, now.documents));
+  const removal = revisionOfPart(revisions, now.part, now.documents);
   const earlier = revisionOfPart(revisions, before.part, before.documents);
+  revisions.begin(state === 'failed' ? earlier : removal);
+  if (state === 'failed') {
+    revisions.include(revisions.add(removal));
+    revisions.accepted = revisions.all.slice(0, 1);
+  }
   const recorded = { revisions, stored: new StoredValues(revisions, []) };
   await expect(restoreRevision(recorded, earlier, {})).rejects.toMatchObject({
     fields: { option: '--allow-weaker log-readers' },

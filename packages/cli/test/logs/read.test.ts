@@ -6,6 +6,8 @@ import { gzipSync } from 'node:zlib';
 import { signP256 } from '@witan/keys';
 import { INITDATA_ANNOTATION } from '@witan/manifest';
 import { afterAll, describe, expect, it } from 'vitest';
+import { Steps } from '../../src/kubernetes/steps.ts';
+import { showLastLines } from '../../src/rollout/last-lines.ts';
 import { Desk, type Said } from '../support/desk.ts';
 import { logLines, logSource, newKey } from '../support/log-fixture.ts';
 
@@ -110,6 +112,11 @@ describe('a saved log', () => {
     expect(await read(lines.slice(-3))).toEqual(said(0, 'last\n'));
   });
 
+  it('hides the length of a short line', async () => {
+    const [, yes = '', no] = await log('granted to you\n', 'denied\n');
+    expect(no).toHaveLength(yes.length);
+  });
+
   it('never joins the halves of different lines', async () => {
     const lines = await log('access ', 'denied\nretry ', 'granted\n');
     expect(await read(lines.toSpliced(2, 1))).toEqual(said(3, 'access \ngranted\n'));
@@ -146,16 +153,22 @@ describe('a saved log', () => {
 });
 
 describe('the log of a pod', () => {
+  const env = { PATH: `${desk.directory}:/usr/bin:/bin` };
   const KUBECTL = `#!/bin/sh
 cd "${desk.directory}"
 case "$*" in
-  'get pod/web-0 '*) cat pod ;;
+  'get pod/web-0 '* | 'get pods '*) cat pod ;;
   logs*--previous) cat earlier ;;
   logs*--follow) cat log; exec sleep 600 ;;
   logs*) cat log ;;
 esac`;
 
-  async function ofPod(line: string, status: object = { name: 'app' }, ports = {}): Promise<Said> {
+  async function ofPod(
+    line: string,
+    status: object = { name: 'app' },
+    ports = {},
+    lines = RUNS,
+  ): Promise<Said> {
     const settings = JSON.stringify({ workload: 'web', logs: { containers: ['app'] } });
     const annotations = { [INITDATA_ANNOTATION]: gzipSync(settings).toString('base64') };
     const metadata = { name: 'web-0', namespace: 'shop', annotations };
@@ -165,10 +178,9 @@ esac`;
       metadata,
       status: { containerStatuses: [status] },
     });
-    await desk.write('log', `${RUNS.join('\n')}\n`);
+    await desk.write('log', `${lines.join('\n')}\n`);
     await desk.write('earlier', `${KEY}\n${A}\n`);
     await chmod(await desk.write('kubectl', KUBECTL), 0o755);
-    const env = { PATH: `${desk.directory}:/usr/bin:/bin` };
     return await desk.witan(['logs', ...line.split(' '), '-n', 'shop', ...ACCESS], ports, env);
   }
 
@@ -189,6 +201,33 @@ esac`;
     const ports = { signal: stop.signal, stdout: (text: string) => stop.abort(text) };
     expect(await ofPod('web-0 --follow', undefined, ports)).toMatchObject({ code: 0 });
     expect(stop.signal.reason).toBe('1\n');
+  });
+
+  it('may be rotated, for other readers, or of another pod', async () => {
+    const running = { name: 'witan-logs', state: { running: {} } };
+    expect(await ofPod('web-0', running, {}, [B])).toEqual(said(1, '', 'CLI_LOGS_PENDING'));
+    const closed = await logLines(source, [newKey()], ['a']);
+    expect(await ofPod('web-0 -f', running, {}, closed)).toEqual(said(2, '', 'UNREADABLE'));
+    const other = await logLines({ ...source, pod: 'web-01' }, [reader], ['a']);
+    expect(await ofPod('web-0', running, {}, other)).toEqual(said(0, 'a\n', 'not the pod web-0'));
+  });
+
+  it.each([
+    ['on a terminal', { ask: true }, false, true],
+    ['with --show-logs', {}, true, true],
+    ['not in a pipeline', {}, false, false],
+  ])('follows a failed rollout: %s', async (_when, terminal, showsLogs, isShown) => {
+    await ofPod('web-0', { name: 'app', state: { terminated: { exitCode: 1 } } });
+    const notes: string[] = [];
+    const printer = { note: (text: string) => notes.push(text) };
+    const { signal } = new AbortController();
+    const context = { env, signal, printer, kubernetes: {}, pinned: {}, ...terminal };
+    const steps = new Steps(context as never, 60_000);
+    const workspace = { cluster: { rootCa: [desk.path('root')] } };
+    const session = { steps, workspace, keys: [desk.path('key')], showsLogs };
+    await showLastLines(session as never, await steps.pods(['shop']));
+    expect(notes[0]).toBe('$ witan logs web-0 --namespace shop --container app\n');
+    expect(notes.join('').includes('| 3\n')).toBe(isShown);
   });
 
   it('needs a pod and a container that have one', async () => {

@@ -13,7 +13,7 @@ import { EXIT_OK } from '../shared/exit-codes.ts';
 import { fifosOf, LOG_SETTINGS_FILE } from '../shared/files/logs.ts';
 import type { Invocation } from '../shared/startup.ts';
 
-/** Polling puts many lines into one record, which saves signatures and hides their lengths. */
+/** Polling puts many lines into one record, which saves signatures. */
 const POLL_MS = 200;
 /** After this much text in one round, the interval starts again from one millisecond. */
 const BUSY_CHARS = 512 * 1024;

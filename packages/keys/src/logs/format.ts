@@ -6,8 +6,8 @@ export const LOG_PREFIX = 'witan-log.v1';
 export const KEY_TYPE = 'witan-log-key+jwe';
 /** The index is the first byte of an entry. */
 export const KINDS = ['output', 'start', 'dropped', 'heartbeat', 'end'] as const;
-/** The kind, the time, and the length of the container's name. */
-export const ENTRY_HEAD_BYTES = 8;
+/** The kind, the time, and the lengths of the container's name and of the data. */
+export const ENTRY_HEAD_BYTES = 10;
 
 /** The plaintext of a numbered record. */
 export interface LogEntry {

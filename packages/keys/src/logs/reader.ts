@@ -110,7 +110,12 @@ export function openLogEntry(record: LogRecord, key: Uint8Array): LogEntry | und
     const end = ENTRY_HEAD_BYTES + bytes.readUInt8(7);
     const container = bytes.toString('latin1', ENTRY_HEAD_BYTES, end);
     if (kind === undefined || (container !== '' && !isLabel(container))) return undefined;
-    return { kind, time: bytes.readUIntBE(1, 6), container, data: bytes.subarray(end) };
+    return {
+      kind,
+      time: bytes.readUIntBE(1, 6),
+      container,
+      data: bytes.subarray(end, end + bytes.readUInt16BE(8)),
+    };
   } catch {
     return undefined;
   }

@@ -1,5 +1,12 @@
 /** Encrypts and signs the records of one log stream. */
-import { createCipheriv, createPublicKey, createSecretKey, randomBytes, sign, type KeyObject } from 'node:crypto';
+import {
+  createCipheriv,
+  createPublicKey,
+  createSecretKey,
+  randomBytes,
+  sign,
+  type KeyObject,
+} from 'node:crypto';
 import { spkiFingerprint } from '../p256.ts';
 import { ENTRY_HEAD_BYTES, KEY_TYPE, KINDS, LOG_PREFIX, nonceOf, streamIdOf } from './format.ts';
 import type { LogEntry } from './format.ts';
@@ -8,7 +15,9 @@ import type { LogEntry } from './format.ts';
 const DATA_BYTES_MAX = 12_000;
 /** Logs rotate, so the key record is repeated after this much text, or this many heartbeats. */
 const REPEAT_CHARS = 256 * 1024;
-const REPEAT_HEARTBEATS = 20;
+const REPEAT_HEARTBEATS = 10;
+/** Hides the exact length of a single line. */
+const PADDING_BYTES = 64;
 
 /** The pod that writes a stream. */
 export interface LogSource {
@@ -64,7 +73,8 @@ export class LogWriter {
 
   #isKeyRecordDue(kind: LogEntry['kind']): boolean {
     const { chars, heartbeats } = this.#sinceKeyRecord;
-    if (kind === 'heartbeat') return chars > 0 || heartbeats >= REPEAT_HEARTBEATS;
+    if (kind === 'heartbeat')
+      return chars >= this.#keyRecord.length || heartbeats >= REPEAT_HEARTBEATS;
     return kind === 'end' || chars >= REPEAT_CHARS;
   }
 
@@ -74,8 +84,11 @@ export class LogWriter {
     buffer.writeUInt8(KINDS.indexOf(kind), 0);
     buffer.writeUIntBE(time, 1, 6);
     buffer.writeUInt8(container.length, 7);
+    buffer.writeUInt16BE(data.length, 8);
     const start = ENTRY_HEAD_BYTES + buffer.write(container, ENTRY_HEAD_BYTES, 'latin1');
-    const length = start + data.copy(buffer, start);
+    const used = start + data.copy(buffer, start);
+    const length = Math.ceil(used / PADDING_BYTES) * PADDING_BYTES;
+    buffer.fill(0, used, length);
     const cipher = createCipheriv('aes-256-gcm', this.#key, nonceOf(sequence));
     cipher.setAAD(Buffer.from(this.#stream));
     // GCM holds no bytes back, so this overwrites all of the plaintext.

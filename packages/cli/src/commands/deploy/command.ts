@@ -1,7 +1,7 @@
 /** Defines `witan deploy`. */
 import { UPDATE_CODES } from '../../exit-codes.ts';
 import { command, repeatable, required, type Definition, type Flags } from '../define.ts';
-import { RESTORING } from '../flags.ts';
+import { RESTORING, SHOW_LOGS } from '../flags.ts';
 import { WORKLOAD_SETTINGS } from '../generate/flags.ts';
 import { configuredOptions } from '../generate/command.ts';
 import type { DeployOptions } from './deploy.ts';
@@ -51,6 +51,7 @@ export const DEPLOY_COMMANDS: readonly Definition[] = [
         'stop accepting the previous pods; fails if any is still running (automatic with ' +
         '--application, unless only the guest image or minimum TCB has changed)',
       '--recreate': 'delete and recreate Pods and Jobs that cannot be updated in place',
+      ...SHOW_LOGS,
       '--client-side': 'use client-side apply, for objects that server-side apply rejects',
       '-y, --yes': 'do not ask before removing running workloads',
       '--timeout <seconds>': { help: 'timeout of each step', default: '180' },

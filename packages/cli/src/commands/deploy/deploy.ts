@@ -287,7 +287,7 @@ function nextRevision(session: Session, given: Options, application: string): Pr
       const nextStep = 'use witan helm or another --application, or pass --adopt to take it over';
       throw clash(`the Helm release ${current.helm.release}`, application, nextStep);
     }
-    const options = await withInherited(given, current);
+    const options = await withInherited(given, recorded.revisions);
     const { next, ...made } = await generateRevision(session, recorded, options, {
       generate: (more) => generateFor(session, { ...options, ...more }),
       chooseHeld: async (keys) => {

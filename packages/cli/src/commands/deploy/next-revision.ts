@@ -13,7 +13,7 @@ import {
   type Recorded,
 } from '../../revisions/held-values.ts';
 import type { Revision } from '../../revisions/revision.ts';
-import { INITDATA_FILE, type NewRevision } from '../../revisions/store.ts';
+import { INITDATA_FILE, type NewRevision, type Revisions } from '../../revisions/store.ts';
 import { readersOf } from '../../rollout/other-users.ts';
 import { podsOf } from '../../rollout/recorded.ts';
 import type { Next } from '../../rollout/revision-steps.ts';
@@ -32,7 +32,10 @@ import type { GenerateOptions, GenerateResult } from '../generate/generate.ts';
 
 /** The options of a command that makes a revision. */
 export interface RevisionOptions
-  extends GenerateSettings, HeldOptions, Pick<WeakeningOptions, 'allowWeaker' | 'allowNamespace'> {
+  extends
+    GenerateSettings,
+    HeldOptions,
+    Pick<WeakeningOptions, 'allowWeaker' | 'allowNamespace' | 'namesLogReaders'> {
   readonly exposeSecret?: readonly string[];
   readonly allowLostWrites?: boolean;
 }
@@ -58,24 +61,28 @@ const RUNTIME_CLASS = '--runtime-class=';
 /** Adds the current revision's options: a forgotten flag must not remove a protection (I13). */
 export async function withInherited<Options extends RevisionOptions>(
   options: Options,
-  current: Revision | undefined,
+  { current, unfinished }: Pick<Revisions, 'current' | 'unfinished'>,
 ): Promise<Options> {
   const before = current?.options ?? [];
   if (before.includes('--config') && options.config === undefined) {
     const expected = 'the configuration file, as for the previous revision';
     throw missingOption({ option: '--config', expected, found: 'nothing' });
   }
-  const valuesOf = (flag: string): readonly string[] =>
-    before.filter((one) => one.startsWith(flag)).map((one) => one.slice(flag.length));
+  const valuesOf = (flag: string, list = before): readonly string[] =>
+    list.filter((one) => one.startsWith(flag)).map((one) => one.slice(flag.length));
   const switches = Object.entries(PROTECTIVE).filter(([, name]) => before.includes(`--${name}`));
   const [runtimeClass] = valuesOf(RUNTIME_CLASS);
+  // The host can fail a rollout, which must not bring a removed reader back (I15).
+  const latest = unfinished?.options ?? before;
+  const namesLogReaders = options.encryptLogs === true || options.logReader !== undefined;
   const isLogReaderKept = options.logReader === undefined && options.encryptLogs !== false;
   return {
     ...Object.fromEntries(switches.map(([key]) => [key, true])),
     ...(runtimeClass !== undefined && { runtimeClass }),
-    ...((before.includes('--encrypt-logs') || options.logReader) && { encryptLogs: true }),
+    ...((latest.includes('--encrypt-logs') || namesLogReaders) && { encryptLogs: true }),
     ...options,
-    logReaderKeys: isLogReaderKept ? valuesOf(LOG_READER) : await namedReaders(options),
+    namesLogReaders,
+    logReaderKeys: isLogReaderKept ? valuesOf(LOG_READER, latest) : await namedReaders(options),
     exposeSecret: [...new Set([...valuesOf(EXPOSE), ...(options.exposeSecret ?? [])])].toSorted(),
   };
 }

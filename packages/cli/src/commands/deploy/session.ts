@@ -26,6 +26,7 @@ export interface SessionOptions extends WorkspaceOptions {
   readonly recoveryOwner?: readonly string[];
   /** A manifest to trust the Coordinators by, instead of the one that was deployed last. */
   readonly keep?: string;
+  readonly showLogs?: boolean;
 }
 
 /** Where a session works. */
@@ -54,7 +55,7 @@ export async function openSession(
   const { directory, stored, installed } = workspace;
   const version = await kubernetesVersion(steps);
   const owners = await ownersOf(steps.context, workspace, options, scratch ?? directory);
-  const base = { steps, workspace, version, ...owners };
+  const base = { steps, workspace, version, ...owners, showsLogs: options.showLogs === true };
   const last = activeFile(directory);
   const known = options.keep ?? ((await exists(last)) ? last : undefined);
   const keep = activeFile(scratch ?? directory);

@@ -8,7 +8,7 @@ import {
   type Flags,
   type RunContext,
 } from '../define.ts';
-import { CONFIG_DIR, RESTORING } from '../flags.ts';
+import { CONFIG_DIR, RESTORING, SHOW_LOGS } from '../flags.ts';
 import { INSTALLATION, WEAKENING } from '../deploy/command.ts';
 import { WORKLOAD_SETTINGS } from '../generate/flags.ts';
 import { configuredOptions } from '../generate/command.ts';
@@ -26,6 +26,7 @@ const ROLLOUT: Flags = {
   '--dry-run': 'show what would change in the manifest, and change nothing',
   '--no-wait': 'do not wait until the pods are ready',
   '--recreate': 'delete and recreate Pods and Jobs that cannot be updated in place',
+  ...SHOW_LOGS,
 };
 
 const CHART: Flags = {

@@ -8,7 +8,7 @@ import { CliError, missingOption, wrongOption } from '../../errors.ts';
 import { initdataOf } from '../../kubernetes/objects.ts';
 import { Steps } from '../../kubernetes/steps.ts';
 import { LogDecoder, type LogAccess } from '../../logs/decoder.ts';
-import { readPodLog, statusOf } from '../../logs/pod-log.ts';
+import { hostnameOf, readPodLog, statusOf } from '../../logs/pod-log.ts';
 import { trustedRoots, type RootOptions } from '../../logs/roots.ts';
 import { Runs } from '../../logs/runs.ts';
 import type { ContainerEvent, Emit, Finding } from '../../logs/stream.ts';
@@ -54,12 +54,13 @@ export async function logs(
   const emit: Emit = (event) => {
     if (!('container' in event)) {
       context.printer.note(noteText(event));
+      if (event.kind === 'unreadable' && pod) throw new CliError('CLI_LOGS_NOT_FOR_KEY');
       if (event.kind !== 'warning') problems.add(event.kind);
     } else if (event.container !== (options.container ?? event.container)) return;
     else if (previous) runs.add(event);
     else print(event);
   };
-  const decoder = new LogDecoder({ ...access, workload }, emit);
+  const decoder = new LogDecoder({ ...access, workload, hostname: pod && hostnameOf(pod) }, emit);
   if (pod === undefined) await readInput(context, decoder);
   else await readPodLog(steps, pod, { decoder, emit, follows });
   if (previous) {
@@ -68,8 +69,10 @@ export async function logs(
     events.forEach(print);
   }
   const isUnreadable = problems.delete('unreadable');
+  const isPending = problems.delete('pending');
   if (problems.size > 0)
     throw new CliError('CLI_LOGS_DAMAGED', { fields: { found: [...problems].join(', ') } });
+  if (isPending) throw new CliError('CLI_LOGS_PENDING');
   if (isUnreadable) throw new CliError('CLI_LOGS_NOT_FOR_KEY');
 }
 
