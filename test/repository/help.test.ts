@@ -21,15 +21,24 @@ it('gives each flag the same short form in all commands', () => {
     command.options
       // For Helm, -l means --labels.
       .filter(({ long }) => long !== '--selector' || !pathOf(command).startsWith('helm '))
+      // `witan logs` has the short forms of `kubectl logs`.
+      .filter(({ short = '' }) => pathOf(command) !== 'logs' || !['-c', '-p'].includes(short))
       .map(({ long = '', short = '' }) => `${long} ${short}`),
   );
   const byFlag = Map.groupBy(new Set(spellings), (one) => one.split(' ')[0]);
   expect([...byFlag.values()].filter((forms) => forms.length > 1)).toEqual([]);
 });
 
-it('shows --key only for keys that decrypt shares', () => {
+it('shows --key only for keys that approve nothing', () => {
   const showing = leavesOf(tree).filter((command) => /^ +--key /m.test(helpOf(command)));
-  const expected = ['backup restore', 'backup verify', 'recover', 'share open', 'volume restore'];
+  const expected = [
+    'backup restore',
+    'backup verify',
+    'logs',
+    'recover',
+    'share open',
+    'volume restore',
+  ];
   expect(showing.map(pathOf).toSorted()).toEqual(expected);
 });
 

@@ -39,9 +39,12 @@ async function measure(directory: string, seconds: number, command: string, ...w
   const sidecar = spawn(command, words, { stdio: ['ignore', 'pipe', 'inherit'] });
   const output = buffer(sidecar.stdout);
   const program = spawn(join(directory, '.launch'), ['--log=app', '--', ...PROGRAM]);
-  // The launcher closes these streams once it has started the watchdog.
+  // The launcher closes these streams just before it starts the watchdog.
   await buffer(program.stderr);
-  const watchdog = Number(readFileSync(`/proc/${program.pid}/task/${program.pid}/children`));
+  const child = (): number =>
+    Number(readFileSync(`/proc/${program.pid}/task/${program.pid}/children`));
+  while (child() === 0) await setTimeout(10);
+  const watchdog = child();
   const used = (): number => cpuMs(sidecar.pid) + cpuMs(watchdog);
   const [before, start] = [used(), performance.now()];
   for (let ms = 10; ms <= seconds * 1000; ms += 10) {

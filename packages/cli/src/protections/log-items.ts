@@ -1,5 +1,5 @@
 /** Tells signers and verifiers who can read what an application prints (I13). */
-import { fingerprintOf, logSettingsIn } from '../logs/readers.ts';
+import { fingerprintOf, logSettingsIn } from './log-readers.ts';
 import type { Initdata } from './documents.ts';
 import type { Items } from './items.ts';
 import type { Guests } from './subjects.ts';

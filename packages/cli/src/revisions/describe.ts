@@ -2,7 +2,7 @@
 import { fieldsOf, isObject } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
-import { fingerprintOf } from '../logs/readers.ts';
+import { fingerprintOf } from '../protections/log-readers.ts';
 import { usersOf } from '../secrets/users.ts';
 import type { HeldSource } from './details.ts';
 import type { Draft } from './revision.ts';

@@ -14,7 +14,7 @@ import {
   WARNINGS,
   type Event,
 } from '../kubernetes/pod-status.ts';
-import { logSettingsIn } from '../logs/readers.ts';
+import { logSettingsIn } from '../protections/log-readers.ts';
 import { progressOf } from './progress.ts';
 import type { Steps } from '../kubernetes/steps.ts';
 

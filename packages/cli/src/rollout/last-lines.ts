@@ -4,7 +4,7 @@ import { initdataOf, type KubeObject } from '../kubernetes/objects.ts';
 import { blockingContainer, hasRun } from '../kubernetes/pod-status.ts';
 import { LogDecoder } from '../logs/decoder.ts';
 import { hostnameOf, readPodLog } from '../logs/pod-log.ts';
-import { logSettingsIn } from '../logs/readers.ts';
+import { logSettingsIn } from '../protections/log-readers.ts';
 import { trustedRoots } from '../logs/roots.ts';
 import type { Emit } from '../logs/stream.ts';
 import { lineText, noteText } from '../logs/text.ts';

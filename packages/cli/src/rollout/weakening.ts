@@ -6,7 +6,7 @@ import { withRevisions } from '../applications/merge.ts';
 import { initdataIn, partOf } from '../applications/parts.ts';
 import { hasContainers, isKind, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { CliError } from '../errors.ts';
-import { fingerprintOf, logSettingsIn } from '../logs/readers.ts';
+import { fingerprintOf, logSettingsIn } from '../protections/log-readers.ts';
 import type { Documents } from '../protections/documents.ts';
 import { missingIn, reviewOf } from '../protections/review.ts';
 import { UNKNOWN_OPTIONS, type Details } from '../revisions/details.ts';

@@ -7,7 +7,7 @@ import {
   type RevisionOptions,
 } from '../../src/commands/deploy/next-revision.ts';
 import { initdataOf, objectsIn } from '../../src/kubernetes/objects.ts';
-import { fingerprintOf, logSettingsIn } from '../../src/logs/readers.ts';
+import { fingerprintOf, logSettingsIn } from '../../src/protections/log-readers.ts';
 import { summarizeReview } from '../../src/protections/describe.ts';
 import { reviewOf } from '../../src/protections/review.ts';
 import type { Revision } from '../../src/revisions/revision.ts';
@@ -72,6 +72,7 @@ it('keeps the readers in the next revision until an option changes them', async 
   ) =>
     recordedOptions(
       await withInherited(given as RevisionOptions, {
+        all: [],
         current: { options } as Revision,
         unfinished,
       }),
@@ -85,6 +86,17 @@ it('keeps the readers in the next revision until an option changes them', async 
   const none: readonly string[] = [];
   expect(await next(first, {}, { options: none } as Revision)).toEqual([]);
   expect(await next([])).toEqual([]);
+});
+
+it('asks again after Helm has undone a change of readers (I15)', async () => {
+  const all = [
+    { digest: 'a', options: ['--encrypt-logs'] },
+    { base: 'a', options: [] },
+  ] as unknown as readonly Revision[];
+  const next = (given: Partial<RevisionOptions>) =>
+    withInherited(given as RevisionOptions, { all, current: all[0], unfinished: undefined });
+  await expect(next({})).rejects.toMatchObject({ fields: { option: '--log-reader' } });
+  expect(recordedOptions(await next({ encryptLogs: false }))).toEqual([]);
 });
 
 it.each(['finished', 'failed'])('keeps a reader out after a %s removal (I15)', async (state) => {

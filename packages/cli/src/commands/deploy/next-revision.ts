@@ -4,7 +4,7 @@ import { findCopies, type SecretKey } from '@witan/kubernetes';
 import { onlyApplication } from '../../applications/parts.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { objectsIn, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
-import { namedReaders } from '../../logs/readers.ts';
+import { namedReaders } from '../../protections/log-readers.ts';
 import { recordsFor } from '../../protections/launches.ts';
 import {
   isNamed,
@@ -61,7 +61,7 @@ const RUNTIME_CLASS = '--runtime-class=';
 /** Adds the current revision's options: a forgotten flag must not remove a protection (I13). */
 export async function withInherited<Options extends RevisionOptions>(
   options: Options,
-  { current, unfinished }: Pick<Revisions, 'current' | 'unfinished'>,
+  { all, current, unfinished }: Pick<Revisions, 'all' | 'current' | 'unfinished'>,
 ): Promise<Options> {
   const before = current?.options ?? [];
   if (before.includes('--config') && options.config === undefined) {
@@ -76,6 +76,8 @@ export async function withInherited<Options extends RevisionOptions>(
   const latest = unfinished?.options ?? before;
   const namesLogReaders = options.encryptLogs === true || options.logReader !== undefined;
   const isLogReaderKept = options.logReader === undefined && options.encryptLogs !== false;
+  if (isLogReaderKept && !namesLogReaders && current && !unfinished)
+    refuseUndoneReaders(current, all);
   return {
     ...Object.fromEntries(switches.map(([key]) => [key, true])),
     ...(runtimeClass !== undefined && { runtimeClass }),
@@ -85,6 +87,18 @@ export async function withInherited<Options extends RevisionOptions>(
     logReaderKeys: isLogReaderKept ? valuesOf(LOG_READER, latest) : await namedReaders(options),
     exposeSecret: [...new Set([...valuesOf(EXPOSE), ...(options.exposeSecret ?? [])])].toSorted(),
   };
+}
+
+/** After a rollback, only owners know whether their change of readers should still hold. */
+function refuseUndoneReaders(current: Revision, all: readonly Revision[]): void {
+  const readersOfLogs = ({ options }: Revision): string =>
+    options.filter((one) => one === '--encrypt-logs' || one.startsWith(LOG_READER)).join();
+  const kept = readersOfLogs(current);
+  const undone = all.filter(({ base }) => base === current.digest);
+  if (kept === '' || undone.every((one) => readersOfLogs(one) === kept)) return;
+  const expected = 'the new readers, --no-encrypt-logs, or --encrypt-logs to keep the old ones';
+  const found = 'a change of readers that was rolled back';
+  throw missingOption({ option: '--log-reader', expected, found });
 }
 
 /** The options as a revision records them. */

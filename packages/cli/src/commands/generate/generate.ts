@@ -73,7 +73,7 @@ import {
 } from '../../reference-values/reference-values-file.ts';
 import type { ContainerRuntime } from '@witan/kubernetes/settings';
 import { SIMULATED_WARNING, type Output } from '../../output/printer.ts';
-import { chooseReaders, type LogOptions } from '../../logs/readers.ts';
+import { chooseReaders, type LogOptions } from '../../protections/log-readers.ts';
 import { Problems } from '../../problems.ts';
 import { storedReferenceValues } from '../../workspace/stored.ts';
 

@@ -13,10 +13,10 @@ export type Settings = RevisionOptions & { readonly namespace: string };
 /** @throws CliError CLI_USAGE */
 export async function chooseSettings(
   job: ReleaseJob,
-  { application, current, unfinished }: Revisions,
+  { application, all, current, unfinished }: Revisions,
 ): Promise<Settings> {
   const { session, helm, isDryRun } = job;
-  const options = await withInherited(job.options, { current, unfinished });
+  const options = await withInherited(job.options, { all, current, unfinished });
   // Nothing shows that the host has replayed an older record with the same pods.
   if (current?.helm && !current.files.has(RENDERING_FILE)) {
     session.steps.noteOnce(

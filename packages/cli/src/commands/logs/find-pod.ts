@@ -4,7 +4,7 @@ import { currentNamespace } from '../../kubectl/kubeconfig.ts';
 import { initdataOf, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { isPartOf } from '../../kubernetes/pod-status.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
-import { logSettingsIn } from '../../logs/readers.ts';
+import { logSettingsIn } from '../../protections/log-readers.ts';
 
 const SOURCE = /^(?:[a-zA-Z][\w.]*\/)?[a-z0-9][a-z0-9.-]*$/;
 

@@ -6,7 +6,7 @@ import { KeysError, loadShareOwnerPublicKey } from '@witan/keys';
 import { LOG_READERS_MAX, type LogSettings } from '@witan/manifest';
 import { wrongOption } from '../errors.ts';
 import { readText } from '../files.ts';
-import type { Initdata } from '../protections/documents.ts';
+import type { Initdata } from './documents.ts';
 
 /** The options that turn encrypted logs on. */
 export interface LogOptions {
