@@ -58,6 +58,7 @@ describe('witan dev', () => {
     expect(unknown.stderr).toContain('DEVCLUSTER_SLOT_UNKNOWN');
     expect((await witan('dev', 'kill', 'witan-0', ...directory)).code).toBe(0);
     expect((await witan('dev', 'start', 'witan-0', ...directory)).code).toBe(0);
+    expect((await witan('dev', 'status', ...directory)).stdout).not.toContain('unreachable');
     const grown = await witan('dev', 'slots', '3', ...directory, '--json');
     expect(JSON.parse(grown.stdout)).toMatchObject({ slots: ['witan-0', 'witan-1', 'witan-2'] });
     expect((await witan('dev', 'slots', '2', ...directory)).stderr).toContain(

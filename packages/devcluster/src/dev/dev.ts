@@ -1,7 +1,8 @@
 /** Implements the `witan dev …` commands for a running cluster. */
 import { describeStatuses, type CommandContext } from '@witan/cli';
+import { pause } from '@witan/client';
 import { collectInGuest } from '../collect.ts';
-import { attachCluster } from '../cluster.ts';
+import { attachCluster, type DevCluster } from '../cluster.ts';
 import { clientOf } from '../harness.ts';
 import { isRunning } from '../processes.ts';
 import type { Tee } from '../reference-values.ts';
@@ -27,6 +28,8 @@ export interface CollectOptions extends DirectoryOptions {
 }
 
 const TEES: readonly Tee[] = ['snp', 'tdx'];
+const START_MS_MAX = 30_000;
+const POLL_MS = 200;
 
 /** Shows processes and replicas. */
 export async function status(context: CommandContext, options: DirectoryOptions): Promise<void> {
@@ -97,10 +100,31 @@ export async function start(
   try {
     const wanted = options.tee === undefined ? {} : { tee: oneOf(TEES, options.tee) };
     const { pid, tee } = await cluster.startSlot(slot, wanted);
+    await waitForAnswer(cluster, slot, context.signal);
     const text = `${slot} started on ${tee} (pid ${pid})\n`;
     context.printer.result<'DevStart'>({ ok: true, slot, pid, tee, verb: 'started' }, text);
   } finally {
     cluster.tee.close();
+  }
+}
+
+/** The next command would otherwise find nothing listening. `dev status` reports a failed start. */
+async function waitForAnswer(
+  cluster: DevCluster,
+  slot: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { address, pid } = cluster.slot(slot);
+  const client = await clientOf(cluster, [address], 2_000);
+  const deadlineMs = performance.now() + START_MS_MAX;
+  try {
+    while (isRunning(pid) && performance.now() < deadlineMs) {
+      const [answer] = await client.getStatus();
+      if (answer?.kind !== 'failed' || answer.error.code !== 'CLIENT_UNREACHABLE') return;
+      await pause(POLL_MS, signal);
+    }
+  } finally {
+    client.close();
   }
 }
 
