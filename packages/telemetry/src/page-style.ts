@@ -52,6 +52,7 @@ th, td { padding: .5rem 1rem; text-align: left; vertical-align: baseline; }
 th, dt { color: var(--soft); font-size: .8125rem; font-weight: 500; }
 th::first-letter, dt::first-letter { text-transform: uppercase; }
 th, td.short { overflow-wrap: normal; } td:not(.short) { min-width: 9rem; }
+td.short[data-label=replica] { white-space: nowrap; }
 td { border-top: 1px solid var(--line); } td[data-label=fix] { min-width: 14rem; }
 dl { display: grid; grid-template-columns: repeat(auto-fit, minmax(9rem, 1fr)); gap: .75rem 1.5rem;
   margin: 0; padding: .75rem 1rem; } dd { margin: 0; }

@@ -3,8 +3,9 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { request, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { ClientError } from '@witan/client';
 import type { PageState } from '@witan/telemetry';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { verdictPage } from '../../src/commands/verify/verdict-page.ts';
 import { dashboardServer } from '../../src/commands/dashboard/serve.ts';
 import { stateOf } from '../../src/commands/dashboard/state.ts';
@@ -66,6 +67,18 @@ describe('the dashboard', () => {
     });
     expect(state.problem).not.toBe('');
     expect(state.findings.length).toBeGreaterThan(0);
+  });
+
+  it('asks again after a stale port-forward, and names a sealed cluster', async () => {
+    const client = test.fixture.client();
+    const sealed = (await client.getStatus()).map((one) =>
+      one.kind === 'ok' ? { ...one, status: { ...one.status, phase: 'sealed' as const } } : one,
+    );
+    const error = new ClientError('CLIENT_UNREACHABLE', { reason: 'TLS_HANDSHAKE_FAILED' });
+    vi.spyOn(client, 'getStatus')
+      .mockResolvedValueOnce([{ kind: 'failed', endpoint: DEAD, error }])
+      .mockResolvedValueOnce(sealed);
+    expect((await stateOf(client)).verdict).toBe('The cluster is sealed');
   });
 
   it('counts one row for each missing protection, and marks lost writes', async () => {

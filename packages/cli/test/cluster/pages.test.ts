@@ -156,9 +156,7 @@ describe('in Chromium at 1,400 and 400 pixels', needsChromium, () => {
       expect(text).toMatch(said);
       expect(text).toMatch(/namespace shop .* 1 of 2 pods ready.*OOMKilled/s);
       expect(text).not.toMatch(/witan set|No manifest was set/);
-      expect(text.split('\nReplicas\n')[0]?.match(/simulated/gi) ?? []).toHaveLength(
-        name === 'outage' ? 0 : 1,
-      );
+      expect(text.split('\nReplicas\n')[0]?.match(/simulated/gi) ?? []).toHaveLength(1);
     }
   }, 120_000);
 

@@ -33,6 +33,7 @@ const TITLES: Readonly<Record<string, string>> = {
   workloads: 'Missing pods',
   state: 'Lost state',
   reach: 'Unreachable replica',
+  phase: 'State of a replica',
   'mesh-ca': 'Mesh CA',
   calls: 'Denied call',
   secrets: 'Secret without a value',

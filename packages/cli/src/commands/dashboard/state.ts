@@ -1,7 +1,14 @@
 /** The dashboard's data, verified as in any other command. */
-import { ClientError, recoveriesOf, type Client, type EndpointStatus } from '@witan/client';
-import type { SecretList, SettledDeployment } from '@witan/client';
+import {
+  ClientError,
+  isTrustFailure,
+  recoveriesOf,
+  type Client,
+  type EndpointStatus,
+} from '@witan/client';
+import type { ReplicaStatus, SecretList, SettledDeployment } from '@witan/client';
 import { describeError } from '@witan/core';
+import { developmentRootsOf } from '@witan/evidence';
 import type { Mesh, ValidatedManifest } from '@witan/manifest';
 import { drawCallGraph, overviewNodes, type PageRow, type PageState } from '@witan/telemetry';
 import { describeChange } from '../approve/approvals.ts';
@@ -28,7 +35,7 @@ export async function stateOf(
   client: Client,
   surroundings: Surroundings = NO_SURROUNDINGS,
 ): Promise<PageState> {
-  const answers = await client.getStatus();
+  const answers = await askReplicas(client);
   const statuses = answers.flatMap((one) => (one.kind === 'ok' ? [one.status] : []));
   const diagnosis = await diagnose(client, answers, surroundings);
   const { deployment, manifest, findings, documents } = diagnosis;
@@ -59,14 +66,18 @@ export async function stateOf(
   const wrong = findings.filter(({ state }) => state !== 'ok');
   const missing = items.filter(({ level }) => level === 'missing');
   const summary = [
-    ...(isServing ? [] : [`Replicas serving: ${seen} of ${total}`]),
+    ...(isServing
+      ? []
+      : [outageOf(diagnosis, statuses) ?? `Replicas serving: ${seen} of ${total}`]),
     ...(isServing ? counted(wrong.length, 'problem') : []),
     ...counted(missing.length, 'missing protection'),
   ];
   return {
     time: new Date().toISOString(),
     clusterId: first?.clusterId ?? '',
-    simulated: simulated.length > 0 || (first?.simulated ?? false),
+    simulated:
+      simulated.length > 0 ||
+      (first?.simulated ?? developmentRootsOf(manifest?.coordinators ?? []).length > 0),
     verdict: summary.join(', ') || 'All replicas are serving',
     isHealthy: summary.length === 0,
     findings: wrong.map(({ found, next }) => `${found}: ${next}`),
@@ -84,6 +95,22 @@ export async function stateOf(
   };
 }
 
+/** A port-forward to a pod that has been replaced fails once, and is then opened again. */
+async function askReplicas(client: Client): Promise<readonly EndpointStatus[]> {
+  const answers = await client.getStatus();
+  const isStale = answers.some(
+    (one) => one.kind === 'failed' && one.error.fields['reason'] === 'TLS_HANDSHAKE_FAILED',
+  );
+  return isStale ? await client.getStatus() : answers;
+}
+
+/** The headline for an outage that only the owners can end. */
+function outageOf({ findings }: Diagnosis, statuses: readonly ReplicaStatus[]): string | undefined {
+  if (findings.some(({ check }) => check === 'state')) return 'The cluster has lost its state';
+  const isSealed = statuses.length > 0 && statuses.every(({ phase }) => phase === 'sealed');
+  return isSealed ? 'The cluster is sealed' : undefined;
+}
+
 function counted(count: number, noun: string): readonly string[] {
   return count === 0 ? [] : [`${count} ${noun}${count === 1 ? '' : 's'}`];
 }
@@ -91,7 +118,11 @@ function counted(count: number, noun: string): readonly string[] {
 function replicaRow(answer: EndpointStatus, { pinned }: Surroundings): PageRow {
   if (answer.kind === 'failed') {
     const { endpoint, error } = answer;
-    return { replica: '?', address: endpoint, state: String(error.fields['reason'] ?? error.code) };
+    return {
+      replica: '?',
+      address: endpoint,
+      state: isTrustFailure(error.code) ? 'refused' : 'unreachable',
+    };
   }
   const { slot, endpoint, phase, role, term, appliedIndex, version, explanation } = answer.status;
   return {
