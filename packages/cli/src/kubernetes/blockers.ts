@@ -13,6 +13,7 @@ import {
   eventText,
   exitOf,
   explains,
+  hasRun,
   isReady,
   type Event,
 } from './pod-status.ts';
@@ -41,6 +42,8 @@ export const REDEPLOY: string = 'install it again with witan helm upgrade or wit
 const START_MINUTES_MAX = 5;
 /** Binding a new claim delays scheduling for a moment. */
 const SCHEDULING_MS_MAX = 20_000;
+/** An election, or the restart of a Coordinator, is over well within this time. */
+const UNSERVED_MS_MAX = 15_000;
 /** An error that has occurred this often is not taken for a transient one. */
 const REPEATS = 3;
 /** The exit code of a container that the runtime could not start. */
@@ -75,6 +78,10 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     /ErrImage|ImagePull|InvalidImageName|pull image|Image Pull error/i,
     'check that the image exists, and that both the node and the guest can reach the registry ' +
       'and log in (docs/deploy/registry-access.md)',
+  ],
+  [
+    /exec: "|executable file not found/,
+    'correct the container’s command or image in your files, and deploy them again',
   ],
   [/OOMKilled/, 'raise the container’s memory limit in your files, and deploy them again'],
   [
@@ -158,10 +165,14 @@ function logged(pod: KubeObject, { name, state }: ContainerStatus, log = ''): Bl
       '(docs/operate/volume-operations.md#when-a-disk-is-refused)'
     : `see docs/operate/troubleshooting.md#pods, and ${logsCommand(pod, name)}`;
   const reach =
-    'check that the Coordinators serve, and that DNS and network policies let it call them';
+    'check that the Coordinators serve, that their Services exist, and that DNS and network ' +
+    'policies let the pod call them';
   return {
     stage: isTransient ? 'pending' : 'refused',
-    isFailure: !isTransient || state?.running === undefined,
+    isFailure:
+      !isTransient ||
+      state?.running === undefined ||
+      ageOf(state.running.startedAt) > UNSERVED_MS_MAX,
     text: `container ${name} logs "${error.slice(0, QUOTE_CHARS_MAX)}"`,
     next: step ?? (isTransient ? reach : read),
   };
@@ -210,7 +221,8 @@ function waiting(
   const parts = [
     message,
     unscheduled && `Unschedulable: ${unscheduled.message ?? ''}`,
-    container && containerText(container),
+    // A pod without its volumes or its VM has no container to blame.
+    container && (event === undefined || hasRun(container)) && containerText(container),
     event && eventText(event),
   ];
   const text = parts.filter(Boolean).join('; ') || `the pod is ${phase}, and not ready`;
@@ -254,7 +266,12 @@ export function describeCommand(object: KubeObject): string {
   return `kubectl describe ${kind} ${targetOf(object)}`;
 }
 
+/** The command that sets the number of a StatefulSet's pods. */
+export function scaleCommand(set: Pick<KubeObject, 'metadata'>, replicas: number | string): string {
+  return `kubectl scale statefulset ${targetOf(set)} --replicas ${replicas}`;
+}
+
 /** The host chooses both names. Neither may become shell syntax or an option of kubectl. */
-export function targetOf({ metadata: { namespace, name } }: KubeObject): string {
+function targetOf({ metadata: { namespace, name } }: Pick<KubeObject, 'metadata'>): string {
   return `--namespace ${shellWord(namespace)} ${shellWord(name.replace(/^-+/, ''))}`;
 }

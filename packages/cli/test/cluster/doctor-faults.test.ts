@@ -11,6 +11,7 @@ import {
   type Faults,
 } from '@witan/client/testing';
 import { explainError } from '@witan/core';
+import { INITDATA_ANNOTATION } from '@witan/manifest';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { NO_SURROUNDINGS } from '../../src/commands/doctor/applications.ts';
 import { diagnose } from '../../src/commands/doctor/diagnosis.ts';
@@ -81,10 +82,10 @@ const unschedulable = (message: string, age?: number): State =>
 const unready = (age?: number) => ({
   conditions: [{ type: 'Ready', status: 'False', ...(age && { lastTransitionTime: ago(age) }) }],
 });
-const logs = (error: ClientError): State => ({
+const logs = (error: ClientError, running: object = {}): State => ({
   ...pod({
     phase: 'Pending',
-    initContainerStatuses: [{ name: 'witan-initializer', state: { running: {} } }],
+    initContainerStatuses: [{ name: 'witan-initializer', state: { running } }],
   }),
   log: `witan-initializer: ${explainError(error)}\nwitan-initializer: trying again in 2.0 seconds`,
 });
@@ -97,6 +98,12 @@ function controller(kind: string, replicas?: number, status: object = {}): State
     kind === 'CronJob' ? { jobTemplate: { spec: { template } } } : { replicas, template };
   const metadata = { name: 'web', namespace: 'shop' };
   return { pods: [], deployments: [{ apiVersion: 'apps/v1', kind, metadata, spec, status }] };
+}
+
+function edited(): State {
+  const { metadata } = web.pod('a') as KubeObject;
+  const annotations = { [INITDATA_ANNOTATION]: 'edited' };
+  return { pods: [web.pod('a', { metadata: { ...metadata, annotations } })] };
 }
 
 const empty = async () => (await test.fixture.start(COORDINATOR, new TestCluster())).address;
@@ -145,10 +152,18 @@ const FAULTS: readonly (readonly [name: string, State, found: string, next: stri
   ['a start that never ends', pod(app({ running: {} }), HOUR), 'over 5 minutes', 'describe'],
   ['a lost node', { ...pod(unready()), ...event('NodeNotReady', '', 1) }, 'NodeNotReady', 'node'],
   ['an unlisted ordinal', refusal('ORDINAL_NOT_LISTED'), 'ordinal', 'set replicas'],
+  [
+    'a pod that cannot reach the Coordinators',
+    logs(new ClientError('CLIENT_UNREACHABLE'), { startedAt: ago(20) }),
+    'CLIENT_UNREACHABLE',
+    'Services exist',
+  ],
+  ['a wrong command', pod(loops(128, 'StartError', 'exec: "/x": no file')), '/x', 'command or'],
   ['a secret without a value', refusal('SECRET_NOT_SET'), 'no value', 'witan secret set'],
   ['an old disk', refusal('VOLUME_DISK_STALE'), 'outdated copy', 'witan volume list'],
   ['a retired pod', { pods: [retired.pod('a')] }, 'retired', 'witan rollback shop --to 1'],
   ['a plain helm upgrade', { pods: [web.plainPod('a')] }, 'without Witan', 'witan helm upgrade'],
+  ['edited initdata', edited(), 'initdata that cannot be read', 'witan deploy'],
   ['a quota', controller('Deployment', 2, QUOTA), 'exceeded quota', 'fix the quota'],
   [
     'Pod Security',
@@ -165,7 +180,7 @@ const FAULTS: readonly (readonly [name: string, State, found: string, next: stri
     'a sealed cluster',
     { status: { ...NO_QUORUM, phase: GetStatusResponse_Phase.SEALED } },
     'no leader',
-    'witan recover',
+    'witan recover --share',
   ],
   ['a full volume', { status: { counters: { journal_waiting: 1n } } }, 'is full', 'do not restart'],
   [

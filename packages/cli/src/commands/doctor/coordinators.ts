@@ -1,7 +1,7 @@
 /** Explains from Kubernetes why Coordinators do not answer. */
 import type { ReplicaStatus } from '@witan/client';
-import { targetOf } from '../../kubernetes/blockers.ts';
-import { isActive, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { scaleCommand } from '../../kubernetes/blockers.ts';
+import { initdataOf, isActive, titleOf, type KubeObject } from '../../kubernetes/objects.ts';
 import type { Finding } from './findings.ts';
 import type { Installation } from './installation.ts';
 import { blockerIn, wantedBy, type LivePods } from './kubernetes.ts';
@@ -35,6 +35,19 @@ export function coordinatorFindings(
   return [...ofPods, ...lacking, ...scaledDown(set, statuses)];
 }
 
+/** If Kubernetes says why Coordinators are missing, advice on addresses and ports would mislead. */
+export function explainedBy(
+  causes: readonly Finding[],
+  symptoms: readonly Finding[],
+): readonly Finding[] {
+  if (!causes.some(({ check }) => check === CHECK)) return symptoms;
+  const next = 'resolve the findings about the Coordinators’ pods first';
+  return symptoms.map((one) => {
+    const isSymptom = one.check === 'reach' || one.found.startsWith('CLI_NO_PODS');
+    return isSymptom && one.state !== 'ok' ? { ...one, next } : one;
+  });
+}
+
 function scaledDown(set: KubeObject, statuses: readonly ReplicaStatus[]): readonly Finding[] {
   const counts = statuses.map(
     ({ slots, members }) => slots.filter((slot) => members.some((one) => one.slot === slot)).length,
@@ -42,7 +55,8 @@ function scaledDown(set: KubeObject, statuses: readonly ReplicaStatus[]): readon
   const members = Math.max(0, ...counts);
   if (wantedBy(set) >= Math.max(members, 1)) return [];
   const found = `${titleOf(set)} was scaled down to ${wantedBy(set)}`;
-  const count = members === 0 ? 'N, where N is the number of slots' : members;
-  const next = `kubectl scale statefulset ${targetOf(set)} --replicas ${count}`;
+  const { slots } = initdataOf(set)?.settings ?? {};
+  const installed = Array.isArray(slots) ? slots.length : 'N, where N is the number of slots';
+  const next = scaleCommand(set, members || installed);
   return [{ check: CHECK, state: 'failed', found, next }];
 }

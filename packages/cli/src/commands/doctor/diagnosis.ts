@@ -10,7 +10,7 @@ import {
   type ApplicationDiagnosis,
   type Surroundings,
 } from './applications.ts';
-import { coordinatorFindings } from './coordinators.ts';
+import { coordinatorFindings, explainedBy } from './coordinators.ts';
 import { findingsOf, type Finding } from './findings.ts';
 import { unconfirmedPodFindings } from './pods.ts';
 import { deployedOf, workloadFindings } from './workloads.ts';
@@ -56,11 +56,7 @@ export async function diagnose(
   const { installation, pinned } = surroundings;
   const causes =
     installation && found.live ? coordinatorFindings(installation, found.live, statuses) : [];
-  const replicas = findingsOf(answers, Date.now(), pinned?.clusterId).map((one) =>
-    one.check === 'reach' && causes.length > 0
-      ? { ...one, next: 'resolve the findings about the Coordinators’ pods first' }
-      : one,
-  );
+  const replicas = findingsOf(answers, Date.now(), pinned?.clusterId);
   // A deployment would set a first manifest, after which no backup can be restored.
   const isEmpty = pinned !== undefined && statuses.some(({ phase }) => phase === 'founded');
   const others = found.findings.map((one) =>
@@ -68,7 +64,10 @@ export async function diagnose(
       ? { ...one, next: 'bring the Coordinators’ state back first' }
       : one,
   );
-  return { ...found, findings: [...causes, ...replicas, ...skipped, ...others] };
+  return {
+    ...found,
+    findings: [...causes, ...explainedBy(causes, replicas), ...skipped, ...others],
+  };
 }
 
 async function withoutQuorum(

@@ -14,6 +14,7 @@ import { stepOf } from '../../output/next-steps.ts';
 import { table } from '../../output/printer.ts';
 import { NO_SURROUNDINGS, skip, surroundingsOf, type ApplicationOptions } from './applications.ts';
 import { ownerKeyOf, type CallOptions } from './calls.ts';
+import { explainedBy } from './coordinators.ts';
 import { diagnose } from './diagnosis.ts';
 import { skippedIn, unreachable, type Finding } from './findings.ts';
 import { firmwareFindings } from './firmware.ts';
@@ -124,7 +125,11 @@ async function examine(context: CommandContext, options: DoctorOptions): Promise
         { ...failure('firmware', error), state: 'warning' },
       ]));
     return {
-      findings: [...findings, ...found.findings, ...(members ? firmwareFindings(members) : [])],
+      findings: [
+        ...explainedBy(found.findings, findings),
+        ...found.findings,
+        ...(members ? firmwareFindings(members) : []),
+      ],
       members: members ?? [],
       applications: found.deployed.flatMap(({ workload }) => workload.application ?? []),
     };

@@ -40,8 +40,8 @@ const UNREACHABLE: Readonly<Record<string, readonly [found: string, next: string
     'it may be paused or starved of CPU: check its CPU usage, then restart it',
   ],
   TLS_HANDSHAKE_FAILED: [
-    'the server is not a Coordinator',
-    'check the port: 7070 is the API port, and the metrics port serves plain HTTP',
+    'it closed the connection, or the server is not a Coordinator',
+    'check that the replica runs, and the port: the API is on 7070, and metrics use plain HTTP',
   ],
 };
 
@@ -100,9 +100,9 @@ function stateLost(
     found: `the Coordinators have lost their state: ${found}`,
     next:
       'do not set a manifest or deploy; start them with their old volumes, or make sure that ' +
-      'the old cluster is gone for good and run ' +
-      'witan backup restore FILE --key KEY (docs/operate/backup.md); if you expect a new ' +
-      'cluster, pass --cluster new with --manifest FILE',
+      'the old cluster is gone for good and run witan backup restore FILE --key KEY, which shows ' +
+      'what is lost, and then again with --accept-loss (docs/operate/backup.md); if you expect ' +
+      'a new cluster, pass --cluster new with --manifest FILE',
   };
 }
 
@@ -175,7 +175,9 @@ function withoutSlot(own: ReplicaStatus, all: readonly ReplicaStatus[]): Finding
   };
 }
 
-const RECOVER = 'witan recover --status shows what the owners must provide';
+const RECOVER =
+  'have a threshold of recovery owners run witan recover --share SHARE --key KEY; ' +
+  'witan recover --status shows what is missing';
 const PHASE_STEPS: Partial<Record<ReplicaStatus['phase'], string>> = {
   sealed: RECOVER,
   discovering: 'check that all replicas run, and can resolve and reach each other',

@@ -4,7 +4,7 @@ import { hasOrdinal, INITDATA_ANNOTATION, POLICY_ENTRY } from '@witan/manifest';
 import type { ValidatedManifest, Workload } from '@witan/manifest';
 import { fieldsOf } from '@witan/core';
 import { initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.ts';
-import { REDEPLOY } from '../../kubernetes/blockers.ts';
+import { REDEPLOY, scaleCommand } from '../../kubernetes/blockers.ts';
 import { isReady } from '../../kubernetes/pod-status.ts';
 import { configurationOf } from '../../protections/documents.ts';
 import type { Documents, Initdata } from '../../protections/documents.ts';
@@ -52,7 +52,8 @@ export function activePods(objects: readonly KubeObject[]): readonly Pod[] {
 export function podFindings(pods: readonly Pod[], expected: Expected): readonly Finding[] {
   const places = placesOf(expected);
   const problems = pods.flatMap((pod) => {
-    const problem = isInjected(pod) ? refused(pod, expected) : unprotected(pod, places);
+    const problem =
+      isInjected(pod) && pod.initdata ? refused(pod, expected) : unprotected(pod, places);
     return problem === undefined ? [] : [{ ...problem, pod: pod.object.metadata }];
   });
   if (problems.length === 0) {
@@ -136,8 +137,9 @@ function podList(all: readonly string[]): string {
 }
 
 /** The same conditions as in the admission policy. */
-function isInjected({ object, initdata }: Pod): boolean {
+function isInjected({ object }: Pod): boolean {
   const { runtimeClassName, initContainers } = fieldsOf(object.spec);
+  const initdata = object.metadata.annotations?.[INITDATA_ANNOTATION];
   const hasInitializer = [initContainers]
     .flat()
     .some((one) => fieldsOf(one)['name'] === INITIALIZER_NAME);
@@ -193,19 +195,20 @@ function blocked(
 /** `kubectl scale` adds members that the owners have not approved. */
 function beyondOrdinals({ object, initdata }: Pod, workload: Workload): Problem | undefined {
   const { ordinals, volumes } = initdata?.settings ?? {};
-  const [, ordinal] = /-(\d+)$/.exec(object.metadata.name) ?? [];
+  const [, name = '', ordinal] = /^(.*)-(\d+)$/.exec(object.metadata.name) ?? [];
   const statesOrdinal = ordinals === true || fieldsOf(volumes)['ordinals'] === true;
   if (!statesOrdinal || ordinal === undefined || hasOrdinal(workload, Number(ordinal)))
     return undefined;
   const { start, count } = workload.ordinals;
   const last = start + count - 1;
+  const scale = scaleCommand({ metadata: { ...object.metadata, name } }, count);
   return {
     check: 'refused',
     // A StatefulSet that is scaled down removes its pods one at a time.
     state: isReady(object) ? 'warning' : 'failed',
     workload,
     reason: `the manifest lists only the ordinals ${start} to ${last} of ${workload.name}`,
-    next: `scale the StatefulSet back to ${count}, or set replicas in your files and ${REDEPLOY}`,
+    next: `run ${scale}, or set replicas in your files and ${REDEPLOY}`,
   };
 }
 
@@ -239,7 +242,8 @@ export function namespaceOf(
   return mesh?.workloads.get(name)?.namespace ?? ofNames[0];
 }
 
-function unprotected({ object }: Pod, places: readonly PodLocation[]): Problem | undefined {
+function unprotected(pod: Pod, places: readonly PodLocation[]): Problem | undefined {
+  const { object } = pod;
   const { namespace, annotations } = object.metadata;
   const owners = ownersOf(object);
   const place = places.find(
@@ -251,9 +255,14 @@ function unprotected({ object }: Pod, places: readonly PodLocation[]): Problem |
   const isCertain = place.namespace !== undefined;
   const { workload } = place;
   const who = isCertain ? workload.name : `it has the name of workload ${workload.name}, but`;
+  const state = isCertain ? 'failed' : 'warning';
+  if (isInjected(pod)) {
+    const reason = `${who} has initdata that cannot be read, so it may have been edited`;
+    return { check: 'refused', state, workload, reason, next: REDEPLOY };
+  }
   return {
     check: 'unprotected',
-    state: isCertain ? 'failed' : 'warning',
+    state,
     workload,
     reason: `${who} runs without Witan, so the host can read its memory and traffic`,
     next: `${REDEPLOY}; if it left Witan on purpose, remove it from the manifest`,

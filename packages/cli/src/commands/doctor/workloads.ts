@@ -123,7 +123,7 @@ export function uncreated(
     {
       check,
       state: 'failed',
-      found: `${found}, and cannot create more: ${cause.message ?? ''}`,
+      found: `${found}, and cannot create new ones: ${cause.message ?? ''}`,
       next,
     },
   ];
