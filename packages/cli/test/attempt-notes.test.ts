@@ -35,6 +35,7 @@ describe('notes of attempts', () => {
     take({ kind: 'attempt-failed', endpoint: 'a:1', error: new ClientError(code) });
     take({ kind: 'connected', endpoint: 'b:1', incarnation: 'ab' });
     expect(notes).toHaveLength(count);
+    expect(notes.join('')).not.toContain(code);
   });
 
   it('leave the last failure to whoever throws it', () => {

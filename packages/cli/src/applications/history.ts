@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Client, Deployment } from '@witan/client';
-import { describeError } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import {
   MANIFEST_BYTES_MAX,
@@ -23,6 +22,7 @@ import { exists, writeOutput } from '../files.ts';
 import { NO_PART, partOf, type ManifestBytes, type Part } from './parts.ts';
 import { parseStored } from '../manifests/manifest-file.ts';
 import { SEARCHED_MAX } from '../checks/removals.ts';
+import { warningText } from '../output/warning-text.ts';
 
 /** The manifests of a verified history, each read when it is needed. */
 export interface ManifestHistory {
@@ -156,7 +156,7 @@ export async function storeManifest(
   const path = pathOf(context, options, name);
   if (name === digest && (await exists(path))) return;
   await writeOutput({ path, content: gzipSync(bytes), mode: 0o600 }).catch((error: unknown) => {
-    context.printer.note(`Warning: no copy of the manifest was stored: ${describeError(error)}\n`);
+    context.printer.note(`Warning: no copy of the manifest was stored: ${warningText(error)}\n`);
   });
 }
 

@@ -1,10 +1,10 @@
 /** Saves a context for a cluster that a command has just created or contacted. */
-import { describeError } from '@witan/core';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { currentKubeContext } from '../kubectl/kubeconfig.ts';
 import { isKubernetesEndpoint } from '../kubectl/pods.ts';
 import { updateContexts, type NamedCluster, fullEndpoint } from './file.ts';
 import { findTarget, settingsDirectory } from './find.ts';
+import { warningText } from '../output/warning-text.ts';
 
 /** A cluster to remember. */
 export interface ClusterContact {
@@ -55,7 +55,7 @@ export async function remember(
     if (note !== '') context.printer.note(note);
     return saved;
   } catch (error) {
-    context.printer.note(`No context was kept: ${describeError(error)}.\n`);
+    context.printer.note(`No context was kept: ${warningText(error)}.\n`);
     return undefined;
   }
 }

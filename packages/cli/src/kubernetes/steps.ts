@@ -23,7 +23,7 @@ export class Steps {
   }
 
   /**
-   * Prints and runs a command, and prints its output.
+   * Prints and runs a command, and prints its output. Applied objects are only counted.
    *
    * @param objects passed on standard input
    * @throws CliError CLI_KUBECTL_FAILED
@@ -32,7 +32,10 @@ export class Steps {
     this.show('kubectl', argv);
     const { ok, stdout, errors, warnings } = await this.query(argv, objects);
     for (const warning of warnings) this.noteOnce(warning);
-    this.context.printer.note(stdout);
+    const { printer } = this.context;
+    const { length } = stdout.trim().split('\n');
+    const isFolded = ok && argv[0] === 'apply' && length > 1 && !printer.isVerbose;
+    printer.note(isFolded ? `Applied ${length} objects.\n` : stdout);
     if (!ok) throw kubectlFailed(argv, errors);
   }
 

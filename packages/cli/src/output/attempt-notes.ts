@@ -3,7 +3,8 @@
  * client has to wait, or a replica fails verification. The command reports the final failure.
  */
 import { isTrustFailure, refusalText, type ClientError, type ClientEvent } from '@witan/client';
-import { CodedError, describeError, printable, splitErrorText } from '@witan/core';
+import { CodedError, printable, splitErrorText } from '@witan/core';
+import { warningText } from './warning-text.ts';
 
 /** @returns the event handler for one client */
 export function attemptNotes(note: (text: string) => void): (event: ClientEvent) => void {
@@ -16,7 +17,7 @@ export function attemptNotes(note: (text: string) => void): (event: ClientEvent)
       untold.delete(endpoint);
       if (told.get(endpoint) === sameness(error)) continue;
       told.set(endpoint, sameness(error));
-      if (isRefused) note(`Skipping ${endpoint}: ${describeError(error)}\n`);
+      if (isRefused) note(`Skipping ${endpoint}: ${warningText(error)}\n`);
       else note(`Waiting for ${endpoint}: ${reasonOf(error)}\n`);
     }
     if (event.kind === 'attempt-failed') untold.set(event.endpoint, event.error);

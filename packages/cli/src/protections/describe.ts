@@ -59,7 +59,9 @@ export function summarizeReview(review: Review): string {
   const nameOf = shortSubjects(items);
   const lines = kinds.flatMap((kind) => {
     const own = kind.items.filter((item) => shown.has(item));
-    return own.length === 0 ? [] : linesOf(kind, own, nameOf);
+    // The owners were shown the fix when the item was new.
+    const isKnown = review.proposal === 'update' && !kind.items.some(({ isNew }) => isNew);
+    return own.length === 0 ? [] : linesOf(isKnown ? { ...kind, remedy: '' } : kind, own, nameOf);
   });
   const hidden = kinds.filter((kind) => !kind.items.some((item) => shown.has(item)));
   const rest = items.length - shown.size;

@@ -140,7 +140,7 @@ async function rejections(
     if (objects.length === 0) return { errors: [], stdout: '' };
     const scope = verb === 'apply' ? applyFlags(mode) : mode.namespace;
     const argv = [verb, ...scope, ...DRY_RUN, ...flags];
-    if (mode.isForHelm !== true) steps.show('kubectl', argv);
+    if (steps.context.printer.isVerbose) steps.show('kubectl', argv);
     const { ok, stdout, errors, allErrors = errors, warnings } = await steps.query(argv, objects);
     if (ok) {
       for (const warning of warnings) steps.noteOnce(warning);

@@ -46,7 +46,7 @@ export async function waitForPods(steps: Steps, { objects, digests }: Awaited): 
     if (blocked.length === 0) blocked = unreadyPods(pods, digests);
     // A container that exits right after its start is ready for a moment, so look twice.
     if (blocked.length === 0 && (wasReady || isLast)) {
-      for (const one of observed) steps.noteOnce(describe(one));
+      if (observed.length > 0) steps.noteOnce(observed.map(describe).join(', '));
       return;
     }
     wasReady = blocked.length === 0;

@@ -11,7 +11,7 @@ import {
   type FloorStore,
   type PinnedDeployment,
 } from '@witan/client';
-import { clusterId, describeError, type ClusterId } from '@witan/core';
+import { clusterId, type ClusterId } from '@witan/core';
 import { systemClock } from '@witan/keys';
 import { readManifest } from '../manifests/manifest-file.ts';
 import { findTarget, settingsDirectory } from '../contexts/find.ts';
@@ -19,6 +19,7 @@ import { attemptNotes } from '../output/attempt-notes.ts';
 import { tellOutage } from '../output/outage.ts';
 import { nearestNames, unknownName } from '../unknown-name.ts';
 import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../context.ts';
+import { warningText } from '../output/warning-text.ts';
 
 /** @throws CliError CLI_NO_ENDPOINT, CLI_CONTEXT_UNKNOWN, and those of kubectl */
 export async function endpointsOf(
@@ -162,7 +163,7 @@ export async function connect(
     developmentRoots: developmentRootsOf(coordinators),
     clock: systemClock,
     onEvent: (event) => {
-      if ('error' in event) context.printer.note(`${event.key}: ${describeError(event.error)}\n`);
+      if ('error' in event) context.printer.note(`${event.key}: ${warningText(event.error)}\n`);
     },
   });
   const note = (text: string): void => {

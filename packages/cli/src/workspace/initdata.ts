@@ -4,7 +4,6 @@
  */
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describeError } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { initdataOf, type KubeObject } from '../kubernetes/objects.ts';
@@ -13,6 +12,7 @@ import { exists, writeUnsynced } from '../files.ts';
 import { configurationOf, readDocuments, type Documents } from '../protections/documents.ts';
 import { recordsFor } from '../protections/launches.ts';
 import { selectedContext, storedDirectory } from './stored.ts';
+import { warningText } from '../output/warning-text.ts';
 
 /** Documents of earlier generations that stay, for the review of a rollback. */
 const UNLISTED_MAX = 100;
@@ -58,7 +58,7 @@ export async function keepDocuments(
       if (listed.has(digest) && !(await exists(path))) await writeUnsynced({ path, content });
     }
   } catch (error) {
-    context.printer.note(`Warning: the initdata was not stored: ${describeError(error)}\n`);
+    context.printer.note(`Warning: the initdata was not stored: ${warningText(error)}\n`);
   }
 }
 

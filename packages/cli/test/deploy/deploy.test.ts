@@ -69,7 +69,7 @@ function deploy(...more: readonly string[]): Promise<Said> {
 
 describe('deploy', () => {
   it('ends with a verified deployment, and can be repeated', { timeout: 120_000 }, async () => {
-    const said = await deploy();
+    const said = await deploy('--verbose');
     expect(said.stderr).not.toContain('witan:');
     expect(said.code).toBe(0);
     const steps = said.stderr.split('\n').filter((line) => /^(?:\$ |Generation )/.test(line));
@@ -81,7 +81,7 @@ describe('deploy', () => {
       'Generation 1 is active.',
       '$ kubectl apply',
     ]);
-    expect(said.stdout).toContain('Verified');
+    expect(said.stdout).toMatch(/^Checks$[^]*^Verified/m);
     // The oldest kubelet has native sidecars.
     expect(await test.desk.read('out/made/shop.yaml')).toContain('restartPolicy: Always');
     const key = test.desk.path('out/keys/owner.key.pem');
@@ -135,6 +135,8 @@ describe('deploy', () => {
     await desk.write('shop.yaml', shop.replace('args: [', 'args: [--new, '));
     const said = await deploy('-f', file);
     expect(said).toMatchObject({ code: 0 });
+    const output = said.stderr + said.stdout;
+    expect(output.trimEnd().split('\n').length, output).toBeLessThanOrEqual(30);
     // Before anything is applied, people see what counts from now on.
     const [before = ''] = said.stderr.split(`$ kubectl ${APPLY} --filename /`);
     const kept =

@@ -50,7 +50,7 @@ import { claimOptions, generateOptions, generateRevision, isImportable } from '.
 import { namespacesOf, needsPrivileges, refuseCopies, withInherited } from './next-revision.ts';
 import type { RevisionOptions } from './next-revision.ts';
 import { openSession, type SessionOptions } from './session.ts';
-import { verifyCluster } from './verification.ts';
+import { verdictOf, verifyCluster } from './verification.ts';
 
 /** Parsed command-line options. */
 export interface DeployOptions extends GenerateOptions, RevisionOptions, SessionOptions {
@@ -166,7 +166,7 @@ async function reportDeployed({ session, retired }: RolledOut, manifest: string)
   const { protections } = report.value;
   context.printer.result<'Deploy'>(
     { ok: true, folder: workspace.directory, manifest, ownerKey: key, ...retired, protections },
-    report.text + (workspace.stored === undefined ? keep : ''),
+    verdictOf(report, context.printer.isVerbose) + (workspace.stored === undefined ? keep : ''),
   );
 }
 

@@ -17,8 +17,9 @@ export function verifyCluster(
   );
 }
 
-/** The last line of a report of `verify`. */
-export function verdictOf({ text }: Result<'Verify'>): string {
+/** The last line of a report of `verify`, or all of it with `--verbose`. */
+export function verdictOf({ text }: Result<'Verify'>, isVerbose = false): string {
+  if (isVerbose) return text;
   const lines = text.trimEnd().split('\n');
   return `${lines.findLast((line) => line.startsWith('Verified')) ?? lines.at(-1) ?? ''}\n`;
 }

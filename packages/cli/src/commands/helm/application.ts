@@ -112,6 +112,6 @@ export async function report(
   printer.result<'Helm'>(
     { ...about, revision, ...retired, protections: verified.value.protections },
     `Release ${namespace}/${release} is at revision ${revision}, in generation ` +
-      `${retired?.generation}.\n${verdictOf(verified)}`,
+      `${retired?.generation}.\n${verdictOf(verified, printer.isVerbose)}`,
   );
 }

@@ -35,7 +35,10 @@ export function describeProgress(
 export function progressLine(view: RecoveryView): string {
   const { answered, expected, best, obstacle } = view;
   const index = best === undefined ? '' : `, best state ${shortState(best)}`;
-  const waits = obstacle === undefined ? 'opening' : `waiting: ${obstacle.code}`;
+  const waits =
+    obstacle === undefined
+      ? 'opening'
+      : `waiting: ${obstacle.code.toLowerCase().replaceAll('_', ' ')}`;
   const slots = obstacle === undefined ? '' : listed(obstacle.slots, ' ');
   return (
     `${counted(view)}, ${answered.length} of ${expected.length} replicas${index}; ` +

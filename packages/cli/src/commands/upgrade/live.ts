@@ -84,7 +84,7 @@ export async function waitForRollout(
   for (;;) {
     const pods = await podsOf(steps, statefulSet.metadata);
     const updated = countUpdated(pods, hostData);
-    steps.noteOnce(`${updated} of ${replicas} replicas are updated and ready.`);
+    if (updated > 0) steps.noteOnce(`${updated} of ${replicas} replicas are updated and ready.`);
     // The StatefulSet's status also covers a change of placement, which is not in the initdata.
     if (updated === replicas && pods.length === replicas) break;
     if (updated > most) [most, deadlineMs] = [updated, performance.now() + steps.timeoutMs];

@@ -65,6 +65,7 @@ export class Owners {
   readonly #context: CommandContext;
   readonly #options: OwnerOptions;
   #signers: readonly Signer[] | undefined;
+  #hasReviewed = false;
 
   constructor(context: CommandContext, options: OwnerOptions) {
     this.#context = context;
@@ -110,7 +111,13 @@ export class Owners {
     documents: Documents,
   ): void {
     const update = reviewOfUpdate(deployment.manifest, next, documents);
-    showReview(this.#context, inCluster(update, deployment, next, documents));
+    const review = inCluster(update, deployment, next, documents);
+    const { printer } = this.#context;
+    // The second manifest of a run only removes the Coordinators that the first one replaced.
+    if (this.#hasReviewed && !printer.isVerbose && !review.items.some(({ isNew }) => isNew))
+      for (const line of review.advice) printer.note(`${line}\n`);
+    else showReview(this.#context, review);
+    this.#hasReviewed = true;
   }
 
   /** @throws CliError CLI_UPGRADE_WAITING if other owners have to approve */

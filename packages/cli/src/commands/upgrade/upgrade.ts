@@ -11,6 +11,7 @@ import { usesProcessorKey } from '@witan/keys';
 import { objectsOf, readSources } from '@witan/kubernetes';
 import { slotsOf } from '@witan/kubernetes/settings';
 import type { ValidatedManifest } from '@witan/manifest';
+import { verdictOf } from '../deploy/verification.ts';
 import { verify } from '../verify/verify.ts';
 import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { initdataOf } from '../../kubernetes/objects.ts';
@@ -129,7 +130,8 @@ export async function upgrade(
   const job = { steps, options, owners, live, target, slots: slotsOf(target.settings), documents };
   const plan = planOf(job, state);
   const pending = plan.filter(({ isDone }) => !isDone);
-  printer.note(describePlan(job, plan));
+  // A real run names each step as it begins.
+  printer.note(describePlan(job, options.dryRun === true || printer.isVerbose ? plan : []));
   const isChanging = pending.some(({ name }) => name === 'apply');
   if (isChanging) await checkBefore(job, state, values.coordinatorValues.map(configurationOf));
   const { hostData } = target.installation;
@@ -460,14 +462,15 @@ async function finish(
   }
   const initdata = [dirname(referenceValues), ...directories];
   const trust = { ...clusterOptionsIn(options), manifest: path, initdata };
-  const { text } = await owners.withNewTunnels((context) =>
+  const report = await owners.withNewTunnels((context) =>
     asStep(
       context,
       'verify',
-      resultOf(context, (inner) => verify(inner, trust)),
+      resultOf<'Verify'>(context, (inner) => verify(inner, trust)),
     ),
   );
-  steps.context.printer.note(text);
+  const { printer } = steps.context;
+  printer.note(verdictOf(report, printer.isVerbose));
   return path;
 }
 

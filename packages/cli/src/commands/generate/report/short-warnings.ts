@@ -20,8 +20,17 @@ const REPEATED: readonly RegExp[] = [
   ...Object.values(LISTED),
 ];
 
+/** They follow from simulation, which has its own banner. An update does not repeat them. */
+const SIMULATED = /gets runtimeClassName kata-simulated|has images with tags; real hardware/;
+
 /** Keeps the first warning of each repeated kind, and names the objects of the others. */
-export function shortWarnings(warnings: readonly string[], { items }: Review): readonly string[] {
+export function shortWarnings(
+  all: readonly string[],
+  { items, proposal }: Review,
+): readonly string[] {
+  const isKnown =
+    proposal === 'update' && !items.some(({ id, isNew }) => id === 'simulated' && isNew);
+  const warnings = isKnown ? all.filter((text) => !SIMULATED.test(text)) : all;
   if (warnings.length <= WARNINGS_MAX) return warnings;
   const listed = [
     ...new Set(items.flatMap(({ id, level }) => (level !== 'ok' && LISTED[id]) || [])),
