@@ -13,6 +13,7 @@ import { parseArgs } from 'node:util';
 import { describeError } from '@witan/core';
 import { Kubernetes, Owner } from '@witan/suite';
 import { first, STEPS, type Settings } from './steps.ts';
+import { FAULTS } from './doctor/faults.ts';
 import { KubernetesFixture } from './fixture.ts';
 import { describeSeen } from './load.ts';
 
@@ -26,6 +27,7 @@ const USAGE = `Usage: npm run test:kubernetes -- [options]
                          the step \`release\` is skipped
   --leaders N            number of leader failures in the steps leaders and node (default 3)
   --only STEP,...        only these steps, after install: ${Object.keys(STEPS).join(', ')}
+  --faults FAULT,...     only these faults in the step doctor: ${Object.keys(FAULTS).join(', ')}
   --namespace NAME       default witan-test; must not exist
   --keep                 leave everything running
 `;
@@ -37,6 +39,7 @@ const OPTIONS = {
   leaders: { type: 'string', default: '3' },
   release: { type: 'string' },
   only: { type: 'string' },
+  faults: { type: 'string' },
   namespace: { type: 'string', default: 'witan-test' },
   keep: { type: 'boolean', default: false },
   help: { type: 'boolean', default: false },
@@ -44,16 +47,21 @@ const OPTIONS = {
 
 type Values = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['values'];
 
+function selected(list: string | undefined, all: object, problem: string): readonly string[] {
+  const names = list?.split(',') ?? Object.keys(all);
+  const unknown = names.find((name) => !Object.hasOwn(all, name));
+  if (unknown !== undefined) throw new Error(`${problem} ${unknown}; see --help`);
+  return names;
+}
+
 function settingsOf(values: Values): Settings {
   const { 'stop-node': stop, 'start-node': start, 'load-images': loadImages } = values;
   const leaders = Number(values.leaders);
   if (!Number.isInteger(leaders) || leaders < 1) throw new Error('--leaders: a number from 1');
-  const only = values.only?.split(',') ?? Object.keys(STEPS);
-  const unknown = only.find((name) => !Object.hasOwn(STEPS, name));
-  if (unknown !== undefined) throw new Error(`--only: there is no step ${unknown}; see --help`);
   return {
     leaders,
-    only,
+    only: selected(values.only, STEPS, '--only: there is no step'),
+    faults: selected(values.faults, FAULTS, '--faults: there is no fault'),
     ...(values.release === undefined ? {} : { release: resolve(values.release) }),
     ...(loadImages === undefined ? {} : { loadImages }),
     ...(stop === undefined || start === undefined ? {} : { power: { stop, start } }),

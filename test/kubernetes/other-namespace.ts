@@ -8,7 +8,7 @@ export async function inOtherNamespace(
   { owner }: KubernetesFixture,
   suffix: string,
   body: (owner: Owner) => Promise<void>,
-  level: 'baseline' | 'restricted' = 'restricted',
+  level: 'privileged' | 'baseline' | 'restricted' = 'restricted',
 ): Promise<void> {
   const cluster = new Kubernetes(`${owner.cluster.namespace}-${suffix}`);
   await cluster.create();

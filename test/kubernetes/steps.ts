@@ -12,6 +12,7 @@ import { checkChart, checkReapply } from './checks/install-checks.ts';
 import { deleteLeaders, deleteTwo, drainNode, loseEverything, loseNodes } from './checks/life.ts';
 import { checkPostRenderer } from './checks/post-render.ts';
 import { checkMesh } from './checks/mesh-checks.ts';
+import { checkDoctor } from './doctor/step.ts';
 import { startServices, trustReplicas } from './services.ts';
 import type { KubernetesFixture } from './fixture.ts';
 import { checkTokens } from './checks/tokens.ts';
@@ -23,6 +24,8 @@ import { deploy } from './workloads.ts';
 export interface Settings {
   readonly leaders: number;
   readonly only: readonly string[];
+  /** Of the step `doctor`. */
+  readonly faults: readonly string[];
   /** Puts the images of the file `{}` on all nodes. */
   readonly loadImages?: string;
   /** The `dist` directory of an earlier release, with its images. */
@@ -91,6 +94,13 @@ export const STEPS: Readonly<Record<string, Step>> = {
       await load(settings, first.archive);
       return await checkApplications(fixture);
     },
+  },
+  doctor: {
+    ...plain(async (fixture, settings) => {
+      await load(settings, first.archive);
+      await checkDoctor(fixture, settings.faults, settings.power);
+    }),
+    isAlone: true,
   },
   deploy: plain(checkDeploy),
   secrets: plain(checkHeldSecrets),
