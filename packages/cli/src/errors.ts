@@ -78,6 +78,8 @@ const USAGE_ERRORS = {
     'a guest cannot start or pull images with this cdh.toml; correct it, or replace it with the options in docs/install/network.md',
   CLI_GUEST_NOT_MEASURED:
     'the reference values do not cover this pod; change the pod, or measure its guest with witan evidence reference-values --into FILE',
+  CLI_GUEST_TOO_SMALL:
+    'the pod’s images cannot fit into the memory of its guest; raise its memory limit, or raise default_memory of its class and measure that again',
   CLI_GUEST_WITHOUT_GPU_EVIDENCE:
     'the measured guest does not serve the evidence of its GPUs; measure its class again with witan evidence reference-values --serve-evidence',
   CLI_GUEST_WITHOUT_SYSTEMD:

@@ -1,5 +1,5 @@
 /** Conditions under which a real guest cannot pull its images. It reports none of them clearly. */
-import type { NetworkSettings } from '@witan/kubernetes';
+import { CLOSED_PROXY, type NetworkSettings } from '@witan/kubernetes';
 import { CliError } from '../errors.ts';
 import { parseToml, type TomlTable } from './toml.ts';
 
@@ -20,6 +20,22 @@ export function loopbackWarnings(
     const [name] = image.split('@');
     return `a guest cannot pull ${name}, because ${host} is the guest itself; ${advice}`;
   });
+}
+
+/**
+ * A warning if a registry can send the pod's image client to the pod's own ports.
+ *
+ * @param image the table `[image]` of the pod's `cdh.toml`
+ */
+export function redirectWarnings(pod: string, image: TomlTable | undefined): readonly string[] {
+  const proxies = image?.get('image_pull_proxy');
+  const isBlocked = proxies instanceof Map && proxies.get('http_proxy') === CLOSED_PROXY;
+  if (isBlocked && (proxies.get('no_proxy') ?? '') === '') return [];
+  const cause = isBlocked ? 'for the exceptions from its proxy' : 'without a generated cdh.toml';
+  return [
+    `${pod} allows plain HTTP ${cause}, so a registry may redirect a pull to the pod's own ` +
+      'ports; put it in the mesh, or see docs/install/network.md#redirected-pulls',
+  ];
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Network settings: `install` records them, and Coordinators and pods get them. */
+import { chmodSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
 import { gunzipSync } from 'node:zlib';
 import { coordinatorProblems, rulesOf } from '@witan/kubernetes';
@@ -87,7 +88,7 @@ extra_root_certificates = [CA]
 
 [image.image_pull_proxy]
 https_proxy = "http://proxy:3128"
-http_proxy = "http://proxy:3128"
+http_proxy = "http://127.0.0.1:0"
 no_proxy = ".lan,b"
 
 [[image.registry_config.registry]]
@@ -180,6 +181,24 @@ it('warns about images on localhost, unless that name has a mirror', async () =>
     '--registry-mirror=localhost:5000=https://a.lan',
   );
   expect([mirrored.code, mirrored.stderr.includes('cannot pull')]).toEqual([0, false]);
+});
+
+it('applies no Coordinators whose image is on localhost', async () => {
+  // A cluster that has nothing, and accepts nothing.
+  const script = '#!/bin/sh\ncase " $* " in *" get "* | *" config "*) ;; *) exit 1 ;; esac\n';
+  chmodSync(await desk.write('kubectl', script), 0o755);
+  const env = { PATH: desk.directory, WITAN_IMAGES: desk.path('images.json') };
+  const argv = [
+    'install',
+    '--apply',
+    '--tee=snp',
+    `--reference-values-from=${desk.path('plain.json')}`,
+  ];
+  const errorOf = async (...more: readonly string[]): Promise<string> =>
+    (await desk.witan([...argv, ...more], undefined, env)).stderr;
+  expect(await errorOf()).toMatch(/CLI_USAGE.*--registry.*localhost is the guest/s);
+  expect(await errorOf(REGISTRY)).toContain('CLI_KUBECTL_FAILED');
+  expect(await errorOf(await ownHub(`${CLIENT}[image]\n`))).toContain('CLI_KUBECTL_FAILED');
 });
 
 it('refuses invalid settings without quoting a secret', async () => {

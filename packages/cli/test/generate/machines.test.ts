@@ -150,19 +150,41 @@ it('tells of a minimum TCB of zeros', async () => {
   expect(stdout + stderr).toContain('minimum TCB is zero');
 });
 
+it('blocks plain HTTP in the pulls of a closed guest, and says where it cannot', async () => {
+  const warningsOf = async (annotations: object): Promise<string> =>
+    (await generate({ runtimeClassName: GO, annotations })).stderr;
+  expect(await warningsOf({})).not.toContain('plain HTTP');
+  expect(await desk.read('made/initdata/app.toml')).toContain('http_proxy = "http://127.0.0.1:0"');
+  expect(await warningsOf({ 'witan.dev/registry-no-proxy': '.lan' })).toContain('plain HTTP for');
+  const own = gzipSync(writeInitdata({ 'cdh.toml': 'kbc.name = "cc_kbc"\n' })).toString('base64');
+  expect(await warningsOf({ [INITDATA_ANNOTATION]: own })).toContain('plain HTTP without');
+});
+
 describe('a pod’s memory', () => {
   const limits = [{ memory: '1Gi' }];
   const volumes = [{ name: 'cache', emptyDir: { medium: 'Memory', sizeLimit: '1200Mi' } }];
 
   it.each<[Pod, string]>([
-    [
-      { limits, imageMiB: 600 },
-      '1344 MiB, at most 626 for images, and its images need at least 756',
-    ],
+    [{ imageMiB: 900 }, '2048 MiB, at most 971 for images, and its images need at least 1056'],
+    [{ limits: [...limits, {}], imageMiB: 600 }, 'its images need at least 756'],
     [{ limits, spec: { volumes } }, 'up to 1216 MiB of memory volumes; raise its memory limit'],
     [{ limits: [{ cpu: 1 }] }, 'at least 157 MiB; set a memory limit'],
   ])('gets a warning for %j', async (pod, warning) => {
-    expect((await generate(pod)).stderr).toContain(warning);
+    const { code, stderr } = await generate(pod);
+    expect(stderr).toContain(warning);
+    expect(code).toBe(0);
+  });
+
+  it('is refused if the images cannot fit, unless they go to a disk', async () => {
+    const { code, stderr } = await generate({ limits, imageMiB: 600 });
+    expect(stderr).toMatch(/CLI_GUEST_TOO_SMALL.*756 MiB.*at most 626/s);
+    expect(code).toBe(2);
+    const volumeDevices = [{ name: 'disk', devicePath: '/dev/trusted_store' }];
+    const spec = {
+      containers: [{ name: 'app', image: APP, resources: { limits: limits[0] }, volumeDevices }],
+      volumes: [{ name: 'disk', persistentVolumeClaim: { claimName: 'disk' } }],
+    };
+    expect(await generate({ spec, imageMiB: 600 })).toMatchObject({ code: 0 });
   });
 
   it('holds images outside the small /run of runtime-rs', async () => {

@@ -84,6 +84,8 @@ export interface InjectionSettings {
   readonly commandLines?: ReadonlyMap<string, string> | undefined;
   /** Those of these classes whose /run is too small for images. */
   readonly smallRunClasses?: readonly string[] | undefined;
+  /** The classes with a launch record, which proves their entry in `commandLines`. */
+  readonly closedClasses?: readonly string[] | undefined;
   /** Those of the installation. */
   readonly network?: NetworkSettings | undefined;
   /** Puts every confidential pod in the service mesh, unless it opts out. */

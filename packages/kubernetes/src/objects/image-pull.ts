@@ -12,6 +12,8 @@ export interface PullSettings extends NetworkSettings {
   readonly credentials?: string | undefined;
   /** Unpacks the images outside /run. */
   readonly movesImages?: boolean | undefined;
+  /** Writes the table even if it only blocks plain HTTP, which every table does. */
+  readonly blocksHttp?: boolean | undefined;
 }
 
 /** Kernel parameters by name. */
@@ -23,6 +25,13 @@ export type KernelParameters = ReadonlyMap<string, string>;
  * default would lower the limit of layers.
  */
 const IMAGE_DIRECTORY = '/dev/shm/witan/guest-image';
+
+/**
+ * A registry can name any URL as a redirect or as its token service, also one on the pod's
+ * loopback. Plain HTTP therefore goes to a port on which nothing can listen. The owner's proxy
+ * would not do: the host resolves its name.
+ */
+export const CLOSED_PROXY = 'http://127.0.0.1:0';
 
 /** Whether a bind mount of this path of the guest can expose moved images. */
 export function reachesMovedImages(source: string): boolean {
@@ -39,7 +48,8 @@ export function kernelParameters(commandLine: string): KernelParameters {
 export function imageTable(settings: PullSettings, kernel: KernelParameters): string {
   const { credentials, registryCa, registryMirror, proxy, proxyExcept } = settings;
   const directory = settings.movesImages === true ? IMAGE_DIRECTORY : undefined;
-  if ((credentials ?? directory) === undefined && !changesPulls(settings)) return '';
+  const hasSettings = (credentials ?? directory) !== undefined || changesPulls(settings);
+  if (!hasSettings && settings.blocksHttp !== true) return '';
   const verifiesSignatures = kernel.get('agent.enable_signature_verification') === 'true';
   const image = tomlTable('image', {
     authenticated_registry_credentials_uri:
@@ -52,11 +62,18 @@ export function imageTable(settings: PullSettings, kernel: KernelParameters): st
   });
   const proxies = tomlTable('image.image_pull_proxy', {
     https_proxy: proxy ?? kernel.get('agent.https_proxy'),
-    http_proxy: proxy ?? kernel.get('agent.http_proxy'),
-    no_proxy: proxyExcept ?? kernel.get('agent.no_proxy'),
+    http_proxy: CLOSED_PROXY,
+    no_proxy: withoutLoopback(proxyExcept ?? kernel.get('agent.no_proxy')),
   });
   const tables = [image, proxies, ...mirrorTables(registryMirror ?? [])];
   return tables.map((table) => table && `\n${table}`).join('');
+}
+
+/** Lists of exceptions usually name loopback, where no guest has a registry. */
+function withoutLoopback(exceptions = ''): string | undefined {
+  const loopback = /^(?:\.?localhost|127(?:\.\d+){3}|0\.0\.0\.0$|\[?::1\]?)(?:\/\d+)?$/i;
+  const kept = exceptions.split(',').filter((one) => !loopback.test(one));
+  return kept.join(',') || undefined;
 }
 
 /** A registry without a `location` is asked after its mirrors. */

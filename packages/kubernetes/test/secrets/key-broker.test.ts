@@ -57,7 +57,7 @@ it('needs no key broker for a CA or a proxy', () => {
   const annotations = {
     'witan.dev/registry-ca': CA,
     'witan.dev/registry-proxy': 'http://proxy:3128',
-    'witan.dev/registry-no-proxy': '.internal, 10.0.0.0/8',
+    'witan.dev/registry-no-proxy': 'localhost, .internal, 127.0.0.0/8, ::1, 10.0.0.0/8',
   };
   const { texts, yaml, brokerSecrets, warnings } = generate(annotated(annotations), {});
   expect([texts.has('aa.toml'), brokerSecrets, warnings]).toEqual([false, [], []]);
@@ -71,7 +71,7 @@ extra_root_certificates = [CA]
 
 [image.image_pull_proxy]
 https_proxy = "http://proxy:3128"
-http_proxy = "http://proxy:3128"
+http_proxy = "http://127.0.0.1:0"
 no_proxy = ".internal,10.0.0.0/8"
 `);
   expect(generate(yaml, {}).yaml).toBe(yaml);
@@ -88,7 +88,7 @@ it('repeats the image settings of the kernel command line, which its table repla
   );
   for (const text of [withLogin, withCa]) {
     expect(text).toContain('image_security_policy_uri = "kbs:///a/b/policy"\n');
-    expect(text).toContain('_proxy]\nhttps_proxy = "http://site:1"\nno_proxy = "a,b"\n');
+    expect(text).toMatch(/_proxy]\nhttps_proxy = "http:..site:1"\n.*:0"\nno_proxy = "a,b"\n/);
   }
   expect(withLogin).toContain('credentials_uri = "kbs:///default/registry/login"');
   expect(withCa).toContain('credentials_uri = "kbs:///a/b/auth"');

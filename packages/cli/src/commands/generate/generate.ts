@@ -364,6 +364,7 @@ function commonSettings(
   return {
     keyBroker: keyBrokerEndpoint(options, values),
     commandLines: new Map(values.guests?.map((one) => [one.runtimeClass, one.commandLine])),
+    closedClasses: values.guests?.flatMap((one) => (one.launchRecord ? one.runtimeClass : [])),
     smallRunClasses: values.guests
       ?.filter((one) => hasSmallRun(one.runtimeClass, one))
       .map((one) => one.runtimeClass),

@@ -2,7 +2,8 @@
 import { isPeerPodClass, machineSizes, MIB, stockSizing } from '@witan/kubernetes';
 import type { DeployedWorkload, Images, MachineSize, Report } from '@witan/kubernetes';
 import { CliError } from '../../errors.ts';
-import { checkGuestTexts } from '../../kata/guest-pull.ts';
+import { checkGuestTexts, redirectWarnings } from '../../kata/guest-pull.ts';
+import type { TomlTable } from '../../kata/toml.ts';
 import {
   guestOf,
   hasSmallRun,
@@ -42,7 +43,7 @@ const CGROUP_V2 = /(?:^| )cgroup_no_v1=all(?: |$)/;
 /**
  * Without measured guests, sizes are those of an unchanged Kata release.
  *
- * @param report receives CLI_GUEST_NOT_MEASURED for a workload, which is left out
+ * @param report receives the error of a workload, which is left out
  */
 export function withMachines(
   workloads: readonly DeployedWorkload[],
@@ -72,6 +73,10 @@ export function withMachines(
       ? [{ tee: fields['tee'] === 'tdx' ? 'tdx' : 'snp', fields }]
       : listed;
     const isSmall = hasSmallRun(name, guest) && pull?.has('work_dir') !== true;
+    if (file.simulated === undefined && guest && isInMemory(workload, pull))
+      refuseOversized(workload, size.memoryMiB, images);
+    // An open guest is reported as a missing protection.
+    const needsBlock = guest?.launchRecord !== undefined && !workload.isMeshed;
     const gpus = gpuFields(workload, file.gpus, guest);
     return {
       ...size,
@@ -82,6 +87,7 @@ export function withMachines(
         file.simulated === undefined
           ? [
               ...memoryWarnings(workload, memoryMiB, isSmall ? 1 / 5 : 1 / 2, images),
+              ...(needsBlock ? redirectWarnings(object, pull) : []),
               ...(guest ? [] : launchWarnings(workload, listed)),
             ]
           : [],
@@ -146,6 +152,35 @@ function launchWarnings(
   );
 }
 
+/** The kernel's page descriptors and bounce buffers take at least the rest. */
+function usableOf(memoryMiB: number): number {
+  return Math.max(0, memoryMiB * 0.98 - 64);
+}
+
+/** An owner's `work_dir` may be on any file system. */
+function isInMemory({ hasImageDisk }: DeployedWorkload, pull: TomlTable | undefined): boolean {
+  const directory = pull?.get('work_dir') ?? '/run/';
+  return !hasImageDisk && typeof directory === 'string' && /^\/(run|dev\/shm)\//.test(directory);
+}
+
+/**
+ * Stops only where the failure is certain. A LimitRange could supply a missing limit, images may
+ * share layers, and none of Kata's guests has more than half of its memory for them.
+ */
+function refuseOversized(
+  { object, images: references, needs }: DeployedWorkload,
+  memoryMiB: number,
+  images: Images | undefined,
+): void {
+  const largest = references.reduce((most, one) => Math.max(most, images?.get(one)?.bytes ?? 0), 0);
+  const imageMiB = INITIALIZER_IMAGE_MIB + Math.floor(largest / MIB);
+  const roomMiB = Math.floor(usableOf(memoryMiB) / 2);
+  if (needs.demand.completeLimits.memoryBytes === 0 || imageMiB <= roomMiB) return;
+  const expected = `room for at least ${imageMiB} MiB of images`;
+  const found = `a virtual machine with ${memoryMiB} MiB, at most ${roomMiB} for images`;
+  throw new CliError('CLI_GUEST_TOO_SMALL', { fields: { path: object, expected, found } });
+}
+
 /**
  * The guest unpacks images into a tmpfs with a share of its memory. Registries tell the
  * compressed size, so the sum is a lower bound, and the absence of a warning is no promise.
@@ -165,8 +200,7 @@ function memoryWarnings(
   const has = `${object} gets a virtual machine with ${memoryMiB} MiB`;
   const step = needs.demand.limits.memoryBytes === 0 ? 'set a' : 'raise its';
   const advice = `${step} memory limit`;
-  // The kernel's page descriptors and bounce buffers take at least this much.
-  const usableMiB = Math.max(0, memoryMiB * 0.98 - 64);
+  const usableMiB = usableOf(memoryMiB);
   const roomMiB = Math.floor(usableMiB * share);
   if (imageMiB > roomMiB) {
     const need = `its images need at least ${imageMiB} MiB`;

@@ -31,6 +31,7 @@ import { fetchValues, publishValues, type Named } from '../../workspace/publishe
 import { keysIn, storedDirectory } from '../../workspace/stored.ts';
 import { endpointOf, openStored, type Workspace } from '../../workspace/workspace.ts';
 import { REFERENCE_VALUES } from '../../workspace/file-names.ts';
+import { refuseLoopbackImage } from './guest-pull.ts';
 import { installOver, resolveInstallation, teeOf, writeValues } from './install.ts';
 import type { InstallOptions } from './install.ts';
 import { refusePredecessor, setAside } from './predecessor.ts';
@@ -147,6 +148,7 @@ async function applyCoordinators(
     before && job.options.owner === undefined ? {} : { owner: await publicKeysOf(job) };
   const options = { ...job.options, ...owners, referenceValues };
   const resolved = await resolveInstallation(steps.context, options, simulatedTee, before);
+  refuseLoopbackImage(resolved.settings);
   const made = installOver(before, resolved.hardware, resolved.settings);
   if (live !== undefined && made.installation.hostData !== initdataOf(live)?.digest)
     throw installedAlready(installed, 'another version, or other options');

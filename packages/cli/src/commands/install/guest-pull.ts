@@ -32,3 +32,18 @@ export function checkGuestPull(settings: InstallSettings): string {
     .map((warning) => `Warning: ${warning}.\n`)
     .join('');
 }
+
+/**
+ * For the commands that start Coordinators themselves, and would wait for them in vain.
+ *
+ * @throws CliError CLI_USAGE
+ */
+export function refuseLoopbackImage(settings: InstallSettings): void {
+  const { tee, image, network, developmentRoots, guestTexts = {} } = settings;
+  if (tee === 'simulated' || developmentRoots.length > 0) return;
+  // The owner's table may name a mirror.
+  if (checkGuestTexts(guestTexts, '--settings') !== undefined) return;
+  if (loopbackWarnings([image], network).length === 0) return;
+  const expected = 'a registry that guests reach with HTTPS; in a guest, localhost is the guest';
+  throw wrongOption({ option: '--registry or --image', expected, found: image });
+}

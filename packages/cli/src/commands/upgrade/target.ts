@@ -10,6 +10,7 @@ import { installation, isOnAzure, type Placement } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
 import { initdataOf } from '../../kubernetes/objects.ts';
+import { refuseLoopbackImage } from '../install/guest-pull.ts';
 import {
   resolveInstallation,
   type InstallOptions,
@@ -130,6 +131,7 @@ export async function chooseTarget(
   const resolved = await resolve({ replicas, ...options }, isScale || (isResumed && !namesBuild));
   const again = render(before, resolved, peers, installed.replaced);
   if (!again.isNew) return again;
+  refuseLoopbackImage(resolved.settings);
   const known = new Set(values.coordinatorValues.map(configurationOf));
   const running = coordinatorsIn(manifest).filter((entry) => known.has(digestIn(entry)));
   if (running.length > 0)

@@ -72,6 +72,8 @@ const NO_ROOT =
 interface PullSummary extends Pick<GuestComponents, 'brokerSecrets'> {
   /** The measured `aa.toml` and `cdh.toml`, by name. */
   readonly guestTexts: GuestComponents['texts'];
+  /** Whether the guest unpacks images onto a disk instead of into memory. */
+  readonly hasImageDisk: boolean;
 }
 
 /** Leaves the pod's specification as it is. */
@@ -82,7 +84,7 @@ export const imagePulls: Injector<PullSummary> = {
     const { texts, brokerSecrets, warnings } = guestComponentsOf(pod);
     Object.assign(pod.guestFiles, texts);
     pod.warnings.push(...warnings);
-    return { brokerSecrets, guestTexts: texts };
+    return { brokerSecrets, guestTexts: texts, hasImageDisk: hasImageDisk(pod) };
   },
   manifestFields: ({ brokerSecrets }) => (brokerSecrets.length > 0 ? { brokerSecrets } : {}),
 };
@@ -165,14 +167,18 @@ function guestComponentsOf(draft: PodDraft): GuestComponents {
   return { texts, brokerSecrets, warnings };
 }
 
-/** A pod's CAs add to those of the installation, and its proxy settings replace them. */
-function pullSettingsOf({ pod, settings, requested, applications }: PodDraft): PullSettings {
-  const { network = {}, smallRunClasses } = settings;
-  const [ca, proxy, noProxy] = [CA, PROXY, NO_PROXY].map(requested);
-  // Kata mounts this device at the default directory for images.
-  const hasImageDisk = applications
+/** Kata mounts this device at the default directory for images. */
+function hasImageDisk({ applications }: PodDraft): boolean {
+  return applications
     .flatMap((one) => optionalList(one, 'volumeDevices'))
     .some((one) => textIn(asFields(one), 'devicePath') === '/dev/trusted_store');
+}
+
+/** A pod's CAs add to those of the installation, and its proxy settings replace them. */
+function pullSettingsOf(draft: PodDraft): PullSettings {
+  const { pod, settings, requested } = draft;
+  const { network = {}, smallRunClasses, closedClasses } = settings;
+  const [ca, proxy, noProxy] = [CA, PROXY, NO_PROXY].map(requested);
   const wouldExpose = optionalList(pod.spec, 'volumes').some((one) =>
     reachesMovedImages(textIn(mapIn(asFields(one), 'hostPath'), 'path') ?? ''),
   );
@@ -181,7 +187,10 @@ function pullSettingsOf({ pod, settings, requested, applications }: PodDraft): P
     ...(ca && { registryCa: [...(network.registryCa ?? []), ...readCertificates(ca)] }),
     ...(proxy && { proxy: readProxy(proxy) }),
     ...(noProxy && { proxyExcept: readProxyExceptions(noProxy) }),
-    movesImages: !hasImageDisk && !wouldExpose && smallRunClasses?.includes(pod.runtimeClass),
+    // Otherwise the table could drop a signature policy or a proxy of an unknown command line.
+    blocksHttp: closedClasses?.includes(pod.runtimeClass),
+    movesImages:
+      !hasImageDisk(draft) && !wouldExpose && smallRunClasses?.includes(pod.runtimeClass),
   };
 }
 
