@@ -70,6 +70,7 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
   [/^backup /, '<file> backup'],
   [/^endorsements push /, '<file> bundle.json'],
   [/^logs /, '--key alice.pem'],
+  [/^connect /, '<target> orders:80 --via 127.0.0.1:1 --manifest next.json'],
   [/^calls /, '--owner-key alice.pem'],
   [/^backup save /, '<file> another-backup'],
   [/^backup restore --(key|share|owner-key)/, '--accept-loss true'],

@@ -17,7 +17,7 @@ const USAGE = `Usage: npm run test:kata -- [options]
   --kata DIR        Kata's binaries and units, laid out as in a release; default: $WITAN_TEST_KATA
   --only NAME,...   only these scenarios: ${Object.keys(SCENARIOS).join(', ')}
   --record DIR      write the requests of the scenarios' pods there, for replay without Kata
-  --charts DIR      the public charts for charts and vm-helm; default: ${CHARTS_DIRECTORY}
+  --charts DIR      the public charts for charts, connect, vm-helm; default: ${CHARTS_DIRECTORY}
   --only-charts NAME,...
                     the charts of the scenario charts; default: ${CHARTS}
 ${RUN_USAGE}`;
@@ -55,7 +55,9 @@ async function main(): Promise<number> {
     const needsVm = names.some((name) => name.startsWith('vm-'));
     return await isolate(values, [
       ...(needsVm ? [join(import.meta.dirname, 'vm/prepare.sh')] : []),
-      ...(names.includes('charts') || names.includes('vm-helm') ? [PREPARE_IMAGES] : []),
+      ...(['charts', 'connect', 'vm-helm'].some((one) => names.includes(one))
+        ? [PREPARE_IMAGES]
+        : []),
     ]);
   }
   const record = values.record === undefined ? undefined : resolve(values.record);

@@ -34,6 +34,7 @@ it('shows --key only for keys that approve nothing', () => {
   const expected = [
     'backup restore',
     'backup verify',
+    'connect',
     'logs',
     'recover',
     'share open',

@@ -14,6 +14,7 @@ const EXIT_CODES: readonly (readonly [RegExp, ExitCode])[] = [
   [/^CLIENT_ENDPOINTS_INVALID$/, EXIT.usage],
   [/^(ENDORSEMENTS_UNVERIFIED|IMAGE_DIGEST_DIFFERS|BACKUP_INVALID)$/, EXIT.refused],
   [/^CLIENT_(EVIDENCE|REQUEST)_REFUSED$/, EXIT.refused],
+  [/^CLIENT_PORT_CLOSED$/, EXIT.refused],
   [/^CLIENT_CONFLICT$/, EXIT.conflict],
 ];
 

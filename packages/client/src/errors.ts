@@ -56,6 +56,14 @@ const ERRORS = {
     "the Coordinator's history does not prove that this pod's owners approved its manifest; check that the pod connects to your cluster, and after a restore generate it again with --refuse-retired",
   CLIENT_CERTIFICATE_INVALID:
     'the certificate is malformed, expired, or for another key or name; do not use it, and try another replica',
+  CLIENT_APPLICATION_DIFFERS:
+    'the application or the Coordinators are not as in your files, as after a rollout or an upgrade; get the current file from its owners, review it, and pass it with --manifest',
+  CLIENT_PORT_CLOSED:
+    'the port does not admit this client; ask the owners to set witan.dev/ingress, and for PORT/clients to list your key in witan.dev/clients',
+  CLIENT_POD_REFUSED:
+    'the server is not an accepted pod of the workload, so nothing was sent; check that the address passes TLS through, and look for retired pods with witan doctor',
+  CLIENT_POD_UNREACHABLE:
+    'cannot open a TLS connection to the application; check the address, and that a pod is ready with witan doctor',
   CLIENT_STORE_FAILED:
     'cannot read or write the directory of known clusters; check its permissions',
   CLIENT_STORE_DAMAGED:
@@ -96,6 +104,8 @@ const REFUSALS: ReadonlySet<ClientErrorCode> = new Set<ClientErrorCode>([
   'CLIENT_HISTORY_INVALID',
   'CLIENT_HISTORY_UNAPPROVED',
   'CLIENT_CERTIFICATE_INVALID',
+  'CLIENT_APPLICATION_DIFFERS',
+  'CLIENT_POD_REFUSED',
 ]);
 
 /** Whether a code means that attestation or verification failed. */

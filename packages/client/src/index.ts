@@ -106,3 +106,6 @@ export type { Trust, TrustRequest } from './workload/trust.ts';
 export { ApprovedBuilds } from './trust/approved-builds.ts';
 export type { Removals } from './owner/removals.ts';
 export { pushEndorsements, type PushResult } from './owner/endorsements.ts';
+export { createDialer } from './dialer/dialer.ts';
+export { exactDifferences } from './dialer/exact.ts';
+export type { DialedSocket, Dialer, DialerEvent, DialerOptions } from './dialer/types.ts';

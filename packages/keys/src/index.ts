@@ -64,7 +64,12 @@ export {
   signJws,
 } from './owner/approval-keys.ts';
 export { randomSerial, type Validity } from './x509/certificate-fields.ts';
-export { DNS_NAMES_MAX, IP_ADDRESSES_MAX, workloadSpiffeId } from './x509/subject-names.ts';
+export {
+  DNS_NAMES_MAX,
+  IP_ADDRESSES_MAX,
+  trustDomainOf,
+  workloadSpiffeId,
+} from './x509/subject-names.ts';
 export {
   createCrossCertificate,
   createFloorKeeperCa,
@@ -142,6 +147,8 @@ export {
   type IncarnationIdentity,
 } from './identity.ts';
 export { workloadIdentityOf, type WorkloadIdentity } from './x509/workload-identity.ts';
+export * from './x509/peer-verifier.ts';
+export { clientCertificatePem } from './owner/client-certificate.ts';
 export * from './volume-disk.ts';
 export * from './volume-label.ts';
 export * from './owner/volume-escrow.ts';

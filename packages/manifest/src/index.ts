@@ -46,6 +46,8 @@ export * from './document/mesh-types.ts';
 export { DEFAULT_CLUSTER_DOMAIN, endpointText, parseEndpoint, readMesh } from './document/mesh.ts';
 export * from './mesh/application.ts';
 export { meshExcerpt } from './mesh/excerpt.ts';
+export { mayCallAnyPort } from './mesh/application.ts';
+export { areInOtherNamespaces, newOverlaps, type WorkloadClaim } from './document/overlaps.ts';
 export { MESH_VERSION, workloadsBehind } from './mesh/services.ts';
 export * from './mesh/observed-calls.ts';
 export * from './mesh/settings.ts';

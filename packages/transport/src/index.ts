@@ -63,3 +63,4 @@ export { meterCalls } from './server/call-meter.ts';
 export { ConcurrencyLimiter } from './admission/concurrency-limiter.ts';
 export { RetrySchedule } from './admission/retry-schedule.ts';
 export { RETRY_AFTER_MS_MAX } from './admission/admission.ts';
+export { parseAddress } from './client/address.ts';

@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
-import { pemBlocks } from '../../../packages/initializer/src/mesh/proxy/peer-verifier.ts';
+import { pemBlocks } from '@witan/keys';
 import { runWitan, useDeployment } from '../../support/deployment.ts';
 
 const test = useDeployment({ slotCount: 1 });

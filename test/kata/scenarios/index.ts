@@ -10,6 +10,7 @@ import { runtimeRsScenario } from '../vm/runtime-rs.ts';
 import { chartsScenario } from './charts.ts';
 import { checkScenario, guideScenario } from './check.ts';
 import { closedGuestScenario } from './closed-guest.ts';
+import { connectScenario } from './connect.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
 import { logsScenario } from './logs.ts';
 import { peerPodsScenario } from './peer-pods.ts';
@@ -28,6 +29,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   logs: logsScenario,
   'policy-mutants': policyMutants,
   charts: chartsScenario,
+  connect: connectScenario,
   'peer-pods': peerPodsScenario,
   'vm-kernel-parameters': kernelParametersScenario,
   'vm-runtime-rs': runtimeRsScenario,

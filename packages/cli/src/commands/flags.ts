@@ -16,6 +16,13 @@ export const EXPECTED_MANIFEST: Flags = {
   '--manifest <file>': 'the expected active manifest, or application file',
 };
 
+/** For commands that compare an application exactly. */
+export const ALLOW_SHARED: Flags = {
+  '--allow-shared <application>': repeatable(
+    'application that may share its secrets and names, and call it',
+  ),
+};
+
 /** The Coordinators to trust before there is a manifest. */
 export const FIRST_REFERENCE_VALUES: Flags = {
   '--reference-values <file>': 'trust these Coordinators; for use before the first manifest',

@@ -8,6 +8,7 @@ import { CALLS_COMMANDS } from './calls/command.ts';
 import { CHECK_COMMANDS } from './check/command.ts';
 import { CLUSTER_COMMANDS } from './cluster/command.ts';
 import { COMPLETION_COMMANDS } from './completion/command.ts';
+import { CONNECT_COMMANDS } from './connect/command.ts';
 import { CONTEXT_COMMANDS } from './context/command.ts';
 import { DASHBOARD_COMMANDS } from './dashboard/command.ts';
 import { DEPLOY_COMMANDS } from './deploy/command.ts';
@@ -43,6 +44,7 @@ export const COMMANDS: readonly Definition[] = [
   ...CHECK_COMMANDS,
   ...CLUSTER_COMMANDS,
   ...COMPLETION_COMMANDS,
+  ...CONNECT_COMMANDS,
   ...CONTEXT_COMMANDS,
   ...DASHBOARD_COMMANDS,
   ...DEPLOY_COMMANDS,

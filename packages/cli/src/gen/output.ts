@@ -71,6 +71,8 @@ export interface Output {
 
   readonly ContextUse: Output['ContextList'];
 
+  readonly Connect: { readonly "ok": boolean; readonly "address": string; readonly "simulated": boolean };
+
   readonly Dashboard: { readonly "ok": boolean; readonly "url": string };
 
   readonly Helm: { readonly "ok": boolean; readonly "release": string; readonly "namespace": string; readonly "application"?: string | undefined; readonly "dryRun"?: boolean | undefined; readonly "revision"?: number | undefined; readonly "generation"?: number | undefined; readonly "oldPods"?: readonly (string)[] | undefined; readonly "protections"?: Output['Protections'] | undefined };

@@ -6,7 +6,7 @@ export const COMMAND_GROUPS: ReadonlyMap<string, readonly string[]> = new Map([
   ['Everyday commands', ['install', 'helm', 'deploy', 'doctor', 'verify']],
   [
     'Manage applications',
-    ['application', 'logs', 'rollback', 'calls', 'secret', 'volume', 'purge'],
+    ['application', 'logs', 'connect', 'rollback', 'calls', 'secret', 'volume', 'purge'],
   ],
   [
     'Generate and approve manifests',

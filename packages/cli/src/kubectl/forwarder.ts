@@ -1,6 +1,6 @@
 /**
  * A forwarder pod for Coordinators whose runtime does not support port-forward, such as Kata. It
- * only relays bytes: the traffic is TLS between this process and an attested Coordinator.
+ * only relays bytes: the traffic is TLS between this process and an attested pod.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -20,24 +20,31 @@ export interface ForwarderPlan {
   readonly placement?: Placement;
   /** An image with Node in /usr/local/bin. */
   readonly image: string;
+  /** A sentence for the user, if the targets are not Coordinators. */
+  readonly reason?: string;
   /** `host:port` by pod name. */
   readonly targets: ReadonlyMap<string, string>;
 }
 
 /** The pod terminates after this long, even if nobody deletes it. */
-const DEADLINE_SECONDS = 3600;
+export const DEADLINE_SECONDS = 3600;
 const READY_SECONDS = 60;
 const USER = 65_532;
 /** Port for the readiness probe. Probes of the other ports would be forwarded to a Coordinator. */
 const READY_PORT = GRPC_PORT - 1;
-/** Each target has a port of its own, from `GRPC_PORT` on. */
+/**
+ * Each target has a port of its own, from `GRPC_PORT` on. No reset is passed to kubectl, which
+ * would exit and end all other connections.
+ */
 const SCRIPT = `const { connect, createServer } = require('node:net');
 process.argv.slice(1).forEach((target, index) => {
   const at = target.lastIndexOf(':');
-  createServer((socket) => {
-    const pod = connect(Number(target.slice(at + 1)), target.slice(0, at));
+  const options = { allowHalfOpen: true, noDelay: true };
+  const [host, port] = [target.slice(0, at), Number(target.slice(at + 1))];
+  createServer(options, (socket) => {
+    const pod = connect({ ...options, host, port });
     socket.on('error', () => pod.destroy());
-    pod.on('error', () => socket.destroy());
+    pod.on('error', () => socket.end().resume());
     socket.pipe(pod).pipe(socket);
   }).listen(${GRPC_PORT} + index);
 });
@@ -73,10 +80,8 @@ export class Forwarder {
     const forwarder = new Forwarder(env, plan);
     const { namespace } = plan;
     const pod = `${namespace}/${forwarder.#pod}`;
-    note(
-      `The Coordinators' runtime does not support port forwarding. Starting the pod ${pod} as a ` +
-        'temporary forwarder.\n',
-    );
+    const { reason = "The Coordinators' runtime does not support port forwarding." } = plan;
+    note(`${reason} Starting the pod ${pod} as a temporary forwarder.\n`);
     const where = ['--namespace', namespace, ...contextFlag(plan.kubeContext)];
     const input = JSON.stringify(forwarderPod(forwarder.#pod, plan));
     const ready = ['--for=condition=Ready', `--timeout=${READY_SECONDS}s`];

@@ -11,7 +11,7 @@ import { GRPC_PORT, SIMULATED_RUNTIME, type Placement } from '@witan/kubernetes/
 import { TransportError } from '@witan/transport';
 import { CliError } from '../errors.ts';
 import { Forward, type PodName } from './forward.ts';
-import { Forwarder } from './forwarder.ts';
+import { Forwarder, type ForwarderPlan } from './forwarder.ts';
 import { currentNamespace } from './kubeconfig.ts';
 import { kubectl, type Environment, type KubectlOptions } from './kubectl.ts';
 
@@ -104,6 +104,12 @@ export class KubernetesPods {
   /** The full form of an endpoint that has been expanded; any other is returned unchanged. */
   resolved(given: string): string {
     return this.#resolved.get(given) ?? given;
+  }
+
+  /** Where a forwarder can run; undefined unless a `kubernetes…` endpoint has been expanded. */
+  forwarderSite(): Omit<ForwarderPlan, 'targets'> | undefined {
+    const [pod] = this.#pods.values();
+    return pod;
   }
 
   /** Resolves when the tunnels that are starting have started or failed; undefined without any. */

@@ -1,7 +1,13 @@
 /** The service mesh as signers and verifiers see it: every call, and every exception. */
 import { fieldsOf, isObject } from '@witan/core';
 import { isLocalhostFixed, isOwnContainer, SANDBOX, type Rules } from '@witan/kubernetes';
-import { endpointText, targetsOfCall, type Mesh, type MeshWorkload } from '@witan/manifest';
+import {
+  endpointText,
+  targetsOfCall,
+  type Mesh,
+  type MeshIngress,
+  type MeshWorkload,
+} from '@witan/manifest';
 import type { GraphEdge } from '@witan/telemetry';
 import { isInPlace, unmetIn } from './conditions.ts';
 import type { Initdata } from './documents.ts';
@@ -102,11 +108,7 @@ export function exceptionsOf(workload: MeshWorkload | undefined): readonly State
   if (workload === undefined) return [];
   const { ingress, egress, udpIn, udpOut, udpNames, metrics, evidence } = workload;
   return [
-    ...ingress.map(({ port, mode }) =>
-      mode === 'tls'
-        ? `anyone can connect to port ${port}, over TLS without a client certificate`
-        : `anyone can connect to port ${port}, and the mesh does not encrypt those connections`,
-    ),
+    ...ingress.flatMap(ingressTexts),
     ...egress.map(
       (to) => `may connect to ${endpointText(to)}; the host can answer unless the program uses TLS`,
     ),
@@ -116,6 +118,15 @@ export function exceptionsOf(workload: MeshWorkload | undefined): readonly State
     ...(metrics ? ["anyone can read the proxy's metrics, which name its peers"] : []),
     ...(evidence ? ['application containers can request evidence of the pod on port 8006'] : []),
   ].map((text) => ['host', text]);
+}
+
+function ingressTexts({ port, mode, clients }: MeshIngress): readonly string[] {
+  if (clients) return clients.map((key) => `the holder of key ${key} can connect to port ${port}`);
+  return [
+    mode === 'tls'
+      ? `anyone can connect to port ${port}, over TLS without a client certificate`
+      : `anyone can connect to port ${port}, and the mesh does not encrypt those connections`,
+  ];
 }
 
 /** Whether the pods of one initdata document enforce what the manifest says of their workload. */

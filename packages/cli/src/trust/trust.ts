@@ -9,7 +9,7 @@ import {
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { expectedApplication } from '../applications/expected.ts';
-import { readManifestFile, parsePinned } from '../manifests/manifest-file.ts';
+import { readManifestFile, parsePinned, type ManifestFile } from '../manifests/manifest-file.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { connect, expectationsOf, pinnedDeployment, unseenCluster } from './connect.ts';
@@ -25,6 +25,8 @@ export interface Trusted {
   readonly expected: ValidatedManifest | undefined;
   /** Set if `expected` is an application file, which is only a part of the active manifest. */
   readonly application?: { readonly name: string; readonly part: ExpectedPart };
+  /** For `--exact`: replaces the comparison with `expected` or `application`. */
+  readonly exact?: ExpectedPart;
   readonly pinned: PinnedDeployment | undefined;
 }
 
@@ -39,10 +41,23 @@ export async function trusted(
 ): Promise<Trusted> {
   const file =
     options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
+  return await trustedWith(context, options, file, { listed });
+}
+
+/** As `trusted`, with a file that has been read. `onlyListed` leaves out the pinned builds. */
+export async function trustedWith(
+  context: CommandContext,
+  options: TrustOptions,
+  file: ManifestFile | undefined,
+  {
+    listed,
+    onlyListed = false,
+  }: { listed: ValidatedManifest['coordinators']; onlyListed?: boolean },
+): Promise<Trusted> {
   const expected = file?.manifest;
   const unseen = expected && (await unseenCluster(context, options));
   const pinned = unseen === undefined ? await pinnedDeployment(context, options) : undefined;
-  const known = pinned === undefined ? undefined : parsePinned(pinned.manifest);
+  const known = pinned === undefined || onlyListed ? undefined : parsePinned(pinned.manifest);
   const coordinators = [
     ...(known?.coordinators ?? []),
     ...(expected?.coordinators ?? []),

@@ -20,6 +20,8 @@ export interface RecordedIdentity {
   readonly servedBy: string;
   /** Log index of the record. */
   readonly index: number;
+  /** Absent from Coordinators before 0.4.0. */
+  readonly isRevoked?: boolean;
 }
 
 /** Maximum number of serial numbers in one request. */
@@ -53,6 +55,7 @@ export async function fetchIdentities(
       notAfterMs: Number(identity.notAfterMs),
       servedBy: identity.servedBy,
       index: Number(identity.index),
+      ...(identity.revoked !== undefined && { isRevoked: identity.revoked }),
     };
   });
 }

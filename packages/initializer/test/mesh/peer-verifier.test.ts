@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { pemBlocks, PeerVerifier, readChain } from '../../src/mesh/proxy/peer-verifier.ts';
+import { pemBlocks, PeerVerifier, readChain } from '@witan/keys';
 import { Authority, newKey } from './support.ts';
 
 const spiffeId = 'spiffe://witan.test/workload/own';

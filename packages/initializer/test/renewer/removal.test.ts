@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClientError, type Client } from '@witan/client';
 import { expect, it, onTestFinished } from 'vitest';
-import { pemBlocks } from '../../src/mesh/proxy/peer-verifier.ts';
+import { pemBlocks } from '@witan/keys';
 import { OwnCluster } from '../../src/shared/own-cluster.ts';
 import { writeRemoval } from '../../src/renewer/removal.ts';
 import { Authority, newKey } from '../mesh/support.ts';

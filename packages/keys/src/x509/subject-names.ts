@@ -58,3 +58,8 @@ export function checkUri(uri: string): void {
     throw invalid('uri', 'spiffe://<trust domain>/workload/<name>', uri);
   }
 }
+
+/** The trust domain of SPIFFE ids: no two clusters share one. */
+export function trustDomainOf(clusterId: string): string {
+  return `witan-${clusterId.slice(0, 16)}`;
+}

@@ -54,7 +54,7 @@ function named(
 function isClosed(deployment: CheckedDeployment, service: NamedObject): boolean {
   const targets = targetsOf(deployment, service, portsOf(service));
   const isOpen = targets.some(({ target, port }) =>
-    target.mesh?.ingress.some((one) => one.port === port),
+    target.mesh?.ingress.some((one) => one.port === port && one.mode !== 'clients'),
   );
   return targets.length > 0 && !isOpen;
 }

@@ -16,11 +16,12 @@ import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
 
 /** Annotations that change only the manifest. On the object itself, they restart no pod. */
 export const RULE_ANNOTATIONS: Readonly<
-  Record<'calls' | 'callsPods' | 'ingress' | 'egress', string>
+  Record<'calls' | 'callsPods' | 'ingress' | 'clients' | 'egress', string>
 > = {
   calls: 'witan.dev/calls',
   callsPods: 'witan.dev/calls-pods',
   ingress: 'witan.dev/ingress',
+  clients: 'witan.dev/clients',
   egress: 'witan.dev/egress',
 };
 
@@ -91,7 +92,7 @@ export function readMeshAnnotations(
     templateCalls: callsOf(ofTemplate).map(({ value }) => value),
     allowsProposals: calls.some(({ value }) => value === AUTO),
     callsPods: items(MESH_ANNOTATIONS.callsPods).map((one) => readEndpoint(one, 'WORKLOAD:PORT')),
-    ingress: readIngress(items(MESH_ANNOTATIONS.ingress)),
+    ingress: readIngress(items(MESH_ANNOTATIONS.ingress), items(MESH_ANNOTATIONS.clients)),
     egress: items(MESH_ANNOTATIONS.egress).map(readEgress),
     udpNames: udpOut.flatMap(({ name }) => name ?? []),
     firewall: {
@@ -144,15 +145,30 @@ function readEgress(item: Located<string>): Located<MeshEndpoint> {
   return { value, path };
 }
 
-function readIngress(items: readonly Located<string>[]): readonly MeshIngress[] {
+function readIngress(
+  items: readonly Located<string>[],
+  keys: readonly Located<string>[],
+): readonly MeshIngress[] {
+  const clients = keys.map((key) => {
+    if (!/^[0-9a-f]{64}$/.test(key.value)) {
+      throw invalid(key, 'key fingerprints as witan owner create prints them, separated by commas');
+    }
+    if (items.some(({ value }) => value.endsWith('/clients'))) return key.value;
+    throw invalid(key, `PORT/clients in ${MESH_ANNOTATIONS.ingress}; other ports admit anyone`);
+  });
   const ports = new Set<number>();
   return items.map((item) => {
     const [, digits, mode] = /^([1-9][0-9]{0,4})\/(.*)$/.exec(item.value) ?? [];
-    if (mode !== 'tls' && mode !== 'open') throw invalid(item, 'PORT/tls or PORT/open');
+    if (mode !== 'tls' && mode !== 'clients' && mode !== 'open') {
+      throw invalid(item, 'PORT/clients, PORT/tls or PORT/open');
+    }
     const port = checkPort(item, Number(digits));
     if (ports.has(port)) throw invalid(item, 'one mode for each port');
     ports.add(port);
-    return { port, mode };
+    if (mode !== 'clients') return { port, mode };
+    if (clients.length === 0)
+      throw invalid(item, `at least one key in ${MESH_ANNOTATIONS.clients}`);
+    return { port, mode, clients };
   });
 }
 

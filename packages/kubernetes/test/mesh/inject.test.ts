@@ -128,6 +128,14 @@ describe('the mesh section', () => {
     expect(mesh?.workloads.get('db')?.address).not.toBe(db.address);
   });
 
+  it('lists the keys of a port for named clients, without changing the pods', () => {
+    const clients = ['a'.repeat(64), 'b'.repeat(64)];
+    const rule = `8080/clients\n        witan.dev/clients: ${clients.join(', ')}`;
+    const { mesh, workloads } = transform(SHOP.replace('8080/open', rule), MESH);
+    expect(mesh?.workloads.get('web')?.ingress).toEqual([{ port: 8080, mode: 'clients', clients }]);
+    expect(workloads.map((one) => one.initdata)).toEqual(made.workloads.map((one) => one.initdata));
+  });
+
   it('warns if a workload leaves the mesh (I13)', () => {
     const plain = SHOP.replace(/ {6}annotations:\n.*\n.*\n/, '');
     expect(transform(plain, { formerMesh: made.mesh }).meshWarnings).toHaveLength(2);
@@ -138,6 +146,9 @@ describe('the mesh section', () => {
     ['db:5432', 'cache:7', 'a TCP port of the Service cache.default: 6379'],
     ['db:5432', 'db', 'SERVICE:PORT'],
     ['8080/open', '"8080"', 'PORT/tls or PORT/open'],
+    ['8080/open', '8080/clients', 'at least one key'],
+    ['ingress: 8080/open', 'clients: alice', 'key fingerprints'],
+    ['ingress: 8080/open', `clients: ${'a'.repeat(64)}`, 'other ports admit anyone'],
     ['8080/open', '8080/open, 8080/tls', 'one mode'],
     ['ingress: 8080/open', 'udp-out: "53"', 'answers DNS'],
     ['ingress: 8080/open', 'egress: 10.0.0:443', 'a host name'],

@@ -11,8 +11,13 @@ export type AddressId = number;
 /** A port that accepts callers from outside the mesh. */
 export interface MeshIngress {
   readonly port: number;
-  /** `tls`: the proxy terminates TLS with the pod's certificate. `open`: bytes pass unchanged. */
-  readonly mode: 'tls' | 'open';
+  /**
+   * `tls`: the proxy terminates TLS with the pod's certificate. `clients`: it also requires one of
+   * the listed keys. `open`: bytes pass unchanged.
+   */
+  readonly mode: 'tls' | 'clients' | 'open';
+  /** For the mode `clients`: the SHA-256 of each key's DER SubjectPublicKeyInfo, in hex. */
+  readonly clients?: readonly string[];
 }
 
 /** A destination and its TCP port, written `NAME:PORT`. */

@@ -311,11 +311,28 @@ function parseApplicationCalls(
 }
 
 function parseIngress(field: JsonField): MeshIngress {
-  const ingress = field.object(['port', 'mode']);
-  const given = ingress.required('mode');
+  const given = field.object().required('mode');
   const mode = given.string();
-  if (mode !== 'tls' && mode !== 'open') throw given.invalid('tls or open');
-  return { port: readPort(ingress.required('port')), mode };
+  if (mode !== 'tls' && mode !== 'clients' && mode !== 'open') {
+    throw given.invalid('tls, clients or open');
+  }
+  const ingress = field.object(['port', 'mode', ...(mode === 'clients' ? [mode] : [])]);
+  const port = readPort(ingress.required('port'));
+  if (mode !== 'clients') return { port, mode };
+  const clients = readDistinct(ingress.required(mode), [1, limits.MESH_LIST_MAX], readFingerprint);
+  return { port, mode, clients };
+}
+
+function readFingerprint(field: JsonField): string {
+  if (/^[0-9a-f]{64}$/.test(field.string())) return field.string();
+  throw field.invalid('a key fingerprint of 64 lower-case hex digits');
+}
+
+/** Whether the mesh has a port for named clients, which needs state version 5. */
+export function hasClientPorts(mesh: Mesh | undefined): boolean {
+  return [...(mesh?.workloads.values() ?? [])].some(({ ingress }) =>
+    ingress.some(({ mode }) => mode === 'clients'),
+  );
 }
 
 function readWorkloadPort(field: JsonField, { workloads }: Scope): MeshEndpoint {

@@ -31,7 +31,7 @@ import {
 } from './instances.ts';
 import { parseBrokerSecrets, parseKeyBroker } from './key-broker.ts';
 import * as limits from '../limits.ts';
-import { hasLaterFields, parseMesh } from './mesh.ts';
+import { hasClientPorts, hasLaterFields, parseMesh } from './mesh.ts';
 import {
   ipAddressKey,
   isLabel,
@@ -147,7 +147,8 @@ export function* parseManifestSlices(
     [...workloads.values()].some((one) => one.application !== undefined || hasGpus(one));
   const withoutRevisions = needsFourth ? 4 : usual;
   const applications = top.optional('applications');
-  const needsFifth = applications !== undefined || guests.some(hasDriversPcr);
+  const needsFifth =
+    applications !== undefined || guests.some(hasDriversPcr) || hasClientPorts(mesh);
   const stateVersion = needsFifth ? REVISIONS_SINCE : withoutRevisions;
   yield;
   const content: ManifestContent = {

@@ -26,6 +26,8 @@ export function meshExcerpt(
     ...services.flatMap(workloadsBehind),
     ...own.callsPods.map(({ name }) => name),
   ]);
+  // Earlier pods would reject the excerpt. Without the entry, they keep the port closed.
+  const ingress = own.ingress.filter(({ mode }) => mode !== 'clients' || version >= 2);
   const workloads = new Map<string, MeshWorkload>();
   for (const other of mesh.workloads.values()) {
     const calls = other.calls.filter((call) => served.has(endpointText(call)));
@@ -34,7 +36,8 @@ export function meshExcerpt(
     const applicationCalls = shareNames(own, other) ? other.applicationCalls : undefined;
     const rules = { calls, callsPods, applicationCalls, observed: [], ingress: [], egress: [] };
     const isCaller = calls.length + callsPods.length > 0 || mayCallAnyPort(own, other);
-    if (other === own) workloads.set(workload, { ...own, observed: [], externalCalls: [] });
+    if (other === own)
+      workloads.set(workload, { ...own, ingress, observed: [], externalCalls: [] });
     else if (named.has(other.name) || isCaller) {
       workloads.set(other.name, { ...other, ...rules, externalCalls: [], udpNames: [], ...CLOSED });
     }

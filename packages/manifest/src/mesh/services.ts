@@ -3,8 +3,8 @@ import type { Mesh, MeshFirewall, MeshService, MeshWorkload } from '../document/
 import { endpointText } from '../document/mesh.ts';
 import { shareNames } from './application.ts';
 
-/** The format of excerpts that this build reads. Pods of Witan 0.2.0 read version 0. */
-export const MESH_VERSION: number = 1;
+/** The format of excerpts that this build reads. Pods of 0.2.0 read version 0, and of 0.3.0, 1. */
+export const MESH_VERSION: number = 2;
 
 export const CLOSED: MeshFirewall = { udpIn: [], udpOut: [], metrics: false, evidence: false };
 

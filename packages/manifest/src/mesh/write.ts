@@ -22,7 +22,9 @@ function workloadJson(workload: MeshWorkload): JsonObject {
     callsPods: workload.callsPods.map(endpointText),
     applicationCalls: workload.applicationCalls,
     observed: workload.observed.map(endpointText),
-    ingress: workload.ingress.map(({ port, mode }) => ({ port, mode })),
+    ingress: workload.ingress.map(({ port, mode, clients }) =>
+      withoutDefaults({ port, mode, clients }),
+    ),
     egress: workload.egress.map(endpointText),
     udpIn: workload.udpIn,
     udpOut: workload.udpOut,

@@ -12,6 +12,7 @@ import { needsPrivileges } from '../deploy/next-revision.ts';
 import { findApplication, report, requireOwn, validate, waits } from './application.ts';
 import { isOn } from './arguments.ts';
 import type { Revision } from './client.ts';
+import { connectHints } from './connect-hints.ts';
 import { withPlaceholders } from './held.ts';
 import { checkFlags, prepareInstall } from './install.ts';
 import { prepare, type Prepared } from './prepare.ts';
@@ -124,6 +125,8 @@ async function applySteps(
       if (isApplied) return;
       await install.run();
       if (values !== undefined) printNotes(job, prepared);
+      if (isOn(given, '--hide-notes') || generated.source === undefined) return;
+      for (const hint of connectHints(generated.source, notes)) steps.noteOnce(hint);
     },
     async isUndone() {
       if (!isOn(given, '--atomic', '--rollback-on-failure')) return false;

@@ -1,13 +1,17 @@
 /** Defines `witan verify`. */
 import { VERIFY_CODES } from '../../exit-codes.ts';
-import { command, type Definition } from '../define.ts';
-import { CLUSTER, EXPECTED_MANIFEST, INITDATA, PODS } from '../flags.ts';
+import { command, repeatable, type Definition } from '../define.ts';
+import { ALLOW_SHARED, CLUSTER, INITDATA, PODS } from '../flags.ts';
 
 export const VERIFY_COMMANDS: readonly Definition[] = [
   command('verify', {
     description: 'attest the replicas and check the manifest, the history and the audit log',
     flags: {
-      ...EXPECTED_MANIFEST,
+      '--manifest <file>': repeatable(
+        'the expected active manifest, or application file (without --exact, the last counts)',
+      ),
+      '--exact': 'fail if the application has a pod, a rule or a shared secret that no file has',
+      ...ALLOW_SHARED,
       ...INITDATA,
       '--strict': 'exit with code 3 if a protection is missing',
       '--verbose': 'list every protection, and the audit log entries since the last verification',
@@ -17,6 +21,6 @@ export const VERIFY_COMMANDS: readonly Definition[] = [
     },
     example: 'witan verify --manifest manifest.json --endpoint witan-0:7070',
     exitCodes: VERIFY_CODES,
-    run: async (...args) => (await import('./verify.ts')).verify(...args),
+    run: async (...args) => (await import('./verify.ts')).verifyCommand(...args),
   }),
 ];

@@ -41,6 +41,8 @@ import {
 import { describeRecoveries, ownerNames, recoveriesToJson } from '../../trust/recoveries.ts';
 import { withStoredInitdata } from '../../workspace/stored.ts';
 import { requireVerified, trusted, type TrustOptions } from '../../trust/trust.ts';
+import { trustedExactly, type ExactOptions } from '../../trust/exact.ts';
+import { missingOption } from '../../errors.ts';
 import { parseAccepted } from '../../manifests/manifest-file.ts';
 
 /** Options of `witan verify`. */
@@ -55,16 +57,41 @@ export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'init
   readonly pods?: boolean;
 }
 
+/** Runs `verify` with the flags of the command, which can name several files. */
+export async function verifyCommand(
+  context: CommandContext,
+  flags: Omit<VerifyOptions, 'manifest'> & ExactOptions & { readonly exact?: boolean },
+): Promise<void> {
+  const { manifest: paths, exact = false, ...rest } = flags;
+  if (!exact && flags.allowShared !== undefined) {
+    throw missingOption({ option: '--allow-shared', expected: '--exact', found: 'nothing' });
+  }
+  const manifest = paths?.at(-1);
+  await verify(
+    context,
+    { ...rest, ...(manifest !== undefined && { manifest }) },
+    exact ? flags : undefined,
+  );
+}
+
 /**
  * @throws CliError CLI_VERIFICATION_FAILED, ClientError CLIENT_UNREACHABLE after the report was
  *   printed
  */
-export async function verify(context: CommandContext, options: VerifyOptions): Promise<void> {
+export async function verify(
+  context: CommandContext,
+  options: VerifyOptions,
+  exact?: ExactOptions,
+): Promise<void> {
   const documents = await readDocuments(await withStoredInitdata(context, options));
-  const trust = await trusted(context, options);
+  const trust = await (exact ? trustedExactly(context, exact) : trusted(context, options));
   const { client, expected, application, pinned } = trust;
   const known = expected ?? (pinned === undefined ? undefined : parseAccepted(pinned.manifest));
-  const { checked, statuses, ...found } = await ask(client, application?.part ?? expected, known);
+  const { checked, statuses, ...found } = await ask(
+    client,
+    trust.exact ?? application?.part ?? expected,
+    known,
+  );
   const active = found.active && onlyApplication(found.active, application?.name);
   const listed =
     active === undefined

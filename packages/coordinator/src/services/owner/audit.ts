@@ -30,6 +30,7 @@ export function auditService(context: ServiceContext): ServiceRegistration<PeerC
           notAfterMs: BigInt(record.notAfterMs),
           servedBy: record.servedBy,
           index: BigInt(record.index),
+          revoked: view.revocationOf(record) !== undefined,
         })),
         ...(view.manifest === undefined
           ? {}

@@ -9,6 +9,7 @@ import {
   RSA_TOKEN_LIFETIME_SECONDS,
   signJwtSvid,
   TOKEN_LIFETIME_SECONDS,
+  trustDomainOf,
   workloadSpiffeId,
 } from '@witan/keys';
 import {
@@ -30,7 +31,7 @@ import { clusterIdBytes, clusterOf, currentView, hostOf, type ServiceContext } f
 import { acceptable } from '../refusals.ts';
 import { tokenKeysOf } from '../trust/token-keys.ts';
 import { volumeRefusal } from './volume-steps.ts';
-import { appraiseNow, chooseWorkload, instanceOf, trustDomain } from './workload.ts';
+import { appraiseNow, chooseWorkload, instanceOf } from './workload.ts';
 
 /** Maximum concurrent requests. They share quorum reads. */
 const AT_ONCE_MAX = 32;
@@ -71,7 +72,7 @@ export async function issueToken(
   };
   const keys = tokenKeysOf(cluster);
   const contents = {
-    spiffeId: workloadSpiffeId(trustDomain(cluster), name),
+    spiffeId: workloadSpiffeId(trustDomainOf(cluster.clusterId), name),
     audiences: request.audiences,
     issuer: manifest.tokenIssuer,
     now: context.clock.now(),

@@ -7,7 +7,7 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { decodeEvidence, mainMeasurement } from '@witan/attestation';
 import { CanonicalWriter, fromHex, generation, sha256Hex, toHex, unixMillis } from '@witan/core';
-import { issueLeafCertificate, workloadSpiffeId } from '@witan/keys';
+import { issueLeafCertificate, trustDomainOf, workloadSpiffeId } from '@witan/keys';
 import { dnsNamesOf, manifestFor, SINGLE_ORDINAL, type Workload } from '@witan/manifest';
 import {
   WorkloadService,
@@ -254,7 +254,7 @@ export function handOut(
     dnsNames: dnsNamesOf(workload, ordinal),
     ordinal,
     ipAddresses: workload.ipAddresses,
-    uri: workloadSpiffeId(trustDomain(cluster), workload.name),
+    uri: workloadSpiffeId(trustDomainOf(cluster.clusterId), workload.name),
     serial: fromHex(record.serial),
     notBefore: record.notBeforeMs,
     notAfter: unixMillis(notAfterMs),
@@ -283,11 +283,6 @@ export function handOut(
     transitKeys: releasedTransitKeys(cluster.state.machine, workload),
     trust: trustOf(context, cluster, workload.name, meshVersion, asker),
   };
-}
-
-/** The trust domain of SPIFFE ids: no two clusters share one. */
-export function trustDomain(cluster: Cluster): string {
-  return `witan-${cluster.clusterId.slice(0, 16)}`;
 }
 
 /** Appraises the channel's evidence against the active manifest, which may have changed since. */

@@ -1,6 +1,7 @@
 /** Handles the connections that arrive from the network: tunnels, and declared ingress. */
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { spkiFingerprint } from '@witan/keys';
 import type { MeshIngress } from '@witan/manifest';
 import { OUTSIDE_CALLER } from '../addresses.ts';
 import { ignore, SocketChannel } from './channel.ts';
@@ -26,6 +27,7 @@ export class Inbound {
   /** These servers never listen. They only run handshakes. */
   readonly #tunnelTls: Server;
   readonly #ingressTls: Server;
+  readonly #clientsTls: Server;
   readonly #pending = new Set<Socket>();
   readonly #handshakes = new Map<Socket, (secure: TLSSocket) => void>();
 
@@ -40,6 +42,8 @@ export class Inbound {
       rejectUnauthorized: false,
     });
     this.#ingressTls = this.#tlsServer({});
+    // TLS proves that the client has the key. The rest of its certificate is ignored.
+    this.#clientsTls = this.#tlsServer({ requestCert: true, rejectUnauthorized: false });
     this.update();
   }
 
@@ -48,6 +52,7 @@ export class Inbound {
     const { tlsOptions } = this.#context.state();
     const { key, cert } = tlsOptions;
     this.#tunnelTls.setSecureContext(tlsOptions);
+    this.#clientsTls.setSecureContext(tlsOptions);
     this.#ingressTls.setSecureContext({ key, cert, ca: tlsOptions.ca });
     for (const tunnel of this.tunnels) tunnel.verify();
   }
@@ -92,13 +97,34 @@ export class Inbound {
       telemetry.deny(state().rules.outsideDenial(port, detail));
       return new SocketChannel(socket).abort();
     }
-    const outside = mode === 'open' ? socket : await this.#handshake(this.#ingressTls, socket);
+    if (mode === 'open') {
+      this.#pending.delete(socket);
+      return await this.#relayOutside(socket, { port, mode }, '');
+    }
+    const secure = await this.#handshake(
+      mode === 'tls' ? this.#ingressTls : this.#clientsTls,
+      socket,
+    );
     this.#pending.delete(socket);
-    if (outside !== undefined) await this.#relayOutside(new SocketChannel(outside), port, mode);
+    if (secure !== undefined) await this.#relayOutside(secure, { port, mode }, clientKeyOf(secure));
   }
 
-  async #relayOutside(peer: SocketChannel, port: number, mode: MeshIngress['mode']): Promise<void> {
+  async #relayOutside(outside: Socket, { port, mode }: MeshIngress, key: string): Promise<void> {
     const { state, relays, telemetry } = this.#context;
+    const peer = new SocketChannel(outside);
+    const check = (): Denial | undefined => {
+      const { rules } = state();
+      if (rules.ingressMode(port) !== mode) {
+        return rules.outsideDenial(port, 'the ingress entry has changed');
+      }
+      if (mode !== 'clients' || rules.isClient(port, key)) return undefined;
+      return rules.outsideDenial(port, "witan.dev/clients does not list the caller's key");
+    };
+    const denial = check();
+    if (denial !== undefined) {
+      telemetry.deny(denial);
+      return peer.abort();
+    }
     const target = `${state().rules.workload}:${port}`;
     const edge: Edge = { direction: 'inbound', caller: OUTSIDE, target };
     if (!relays.admit(peer, edge, OUTSIDE_SHARE)) return;
@@ -107,11 +133,6 @@ export class Inbound {
       telemetry.deny({ ...edge, reason: 'unreachable', detail: 'no program listens on the port' });
       return peer.abort();
     }
-    const check = (): Denial | undefined => {
-      const { rules } = state();
-      if (rules.ingressMode(port) === mode) return undefined;
-      return rules.outsideDenial(port, 'the ingress entry has changed');
-    };
     relays.start({ application: new SocketChannel(socket), peer, edge, check });
   }
 
@@ -139,6 +160,12 @@ export class Inbound {
       else settle(secure);
     }).on('tlsClientError', (_error, secure) => secure.destroy());
   }
+}
+
+/** The fingerprint of the key that the client has proved in this handshake, or empty. */
+function clientKeyOf(secure: TLSSocket): string {
+  const key = secure.isSessionReused() ? undefined : secure.getPeerX509Certificate()?.publicKey;
+  return key === undefined ? '' : spkiFingerprint(key.export({ type: 'spki', format: 'der' }));
 }
 
 /** The first bytes of a connection, which stay in its buffer. Undefined if there are none. */

@@ -1,10 +1,10 @@
 /** Handles the connections that the pod's applications open. */
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Peer } from '@witan/keys';
 import { SocketChannel, StreamChannel } from './channel.ts';
 import { dial } from './dial.ts';
 import type { Hints } from '../hints.ts';
-import type { Peer } from './peer-verifier.ts';
 import { portAt, type MeshRoute, type Route } from './rules.ts';
 import type { Endpoint } from './socket-options.ts';
 import type { ProxyContext } from './state.ts';

@@ -1,5 +1,6 @@
 /** Decides which connections the manifest allows, and explains how to allow the others. */
 import { isIP } from 'node:net';
+import type { Peer } from '@witan/keys';
 import {
   isReservedMeshPort,
   type MeshDestination,
@@ -12,7 +13,6 @@ import { isRoutable, virtualNumber } from '../addresses.ts';
 import { advise, egressAdvice, nameAdvice, podAdvice } from './advice.ts';
 import type { EgressNames } from '../egress-names.ts';
 import { EgressRules, type Egress } from '../egress/rules.ts';
-import type { Peer } from './peer-verifier.ts';
 import type { Endpoint } from './socket-options.ts';
 import { OUTSIDE, type Denial } from './telemetry.ts';
 
@@ -118,6 +118,13 @@ export class Rules {
   ingressMode(port: number): MeshIngress['mode'] | undefined {
     if (isReservedMeshPort(port)) return undefined;
     return this.#view.ingress.find((one) => one.port === port)?.mode;
+  }
+
+  /** Whether the key with this fingerprint may connect to a port for named clients. */
+  isClient(port: number, fingerprint: string): boolean {
+    return this.#view.ingress.some(
+      (one) => one.port === port && one.clients?.includes(fingerprint),
+    );
   }
 
   /** Explains why a workload may not connect to one of this pod's ports. */

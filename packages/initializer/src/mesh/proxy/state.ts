@@ -1,8 +1,8 @@
 /** Everything that the proxy derives from the pod's current credentials. */
 import { constants } from 'node:crypto';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import { pemBlocks, PeerVerifier } from '@witan/keys';
 import type { PodCredentials } from '../../shared/live-credentials.ts';
-import { pemBlocks, PeerVerifier } from './peer-verifier.ts';
 import type { Rules } from './rules.ts';
 import type { Relays } from './relays.ts';
 import type { Telemetry } from './telemetry.ts';

@@ -1,8 +1,8 @@
 /** The client end of tunnels: one for each peer address and port, shared by all connections. */
 import { connect as connectHttp2, type ClientHttp2Session } from 'node:http2';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
+import type { Peer } from '@witan/keys';
 import { ignore, StreamChannel } from './channel.ts';
-import type { Peer } from './peer-verifier.ts';
 import type { Endpoint } from './socket-options.ts';
 import type { ProxyContext } from './state.ts';
 import {

@@ -6,10 +6,10 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
+import type { Peer } from '@witan/keys';
 import { chooseEvicted } from '@witan/transport';
 import { ABORTED, ignore, SocketChannel, StreamChannel } from './channel.ts';
 import type { DialApplication } from './dial.ts';
-import type { Peer } from './peer-verifier.ts';
 import type { ProxyContext } from './state.ts';
 import type { Denial, Edge } from './telemetry.ts';
 import {

@@ -7,9 +7,9 @@
  */
 import type { Http2Session, IncomingHttpHeaders, SessionOptions } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
+import { readChain, type Chain, type Peer, type Verdict } from '@witan/keys';
 import { countUnread } from '../../shared/buffers.ts';
 import { ABORTED, ignore } from './channel.ts';
-import { readChain, type Chain, type Peer, type Verdict } from './peer-verifier.ts';
 import type { ProxyContext } from './state.ts';
 
 /** The ALPN protocol name. */

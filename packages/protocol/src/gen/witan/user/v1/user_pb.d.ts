@@ -1982,6 +1982,13 @@ export declare type GetIdentitiesResponse_Identity = Message<"witan.user.v1.GetI
    * @generated from field: uint64 index = 9;
    */
   index: bigint;
+
+  /**
+   * Whether it is revoked. Unlike a CRL, this depends on no clock. Absent before 0.4.0.
+   *
+   * @generated from field: optional bool revoked = 10;
+   */
+  revoked?: boolean | undefined;
 };
 
 /**

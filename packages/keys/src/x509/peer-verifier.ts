@@ -5,8 +5,8 @@
  */
 import { verify, X509Certificate } from 'node:crypto';
 import { parseCrlHead, readRevokedSerials, type CrlHead } from '@witan/attestation';
-import { workloadIdentityOf } from '@witan/keys';
 import { generationOfSerial } from '@witan/manifest';
+import { workloadIdentityOf } from './workload-identity.ts';
 
 /** A peer's own certificate and its issuer's. */
 export interface Chain {
