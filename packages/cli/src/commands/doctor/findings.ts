@@ -41,7 +41,7 @@ const UNREACHABLE: Readonly<Record<string, readonly [found: string, next: string
   ],
   TLS_HANDSHAKE_FAILED: [
     'it closed the connection, or the server is not a Coordinator',
-    'check that the replica runs, and the port: the API is on 7070, and metrics use plain HTTP',
+    'check that the replica runs, and that this is its API port (7070), not its metrics port',
   ],
 };
 
