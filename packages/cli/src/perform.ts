@@ -83,6 +83,8 @@ function formatOf({ json, output = 'text' }: OutputFlags): OutputFormat {
 
 /** `witan cluster can-stop` gives a `ClusterCanStop`. */
 function kindOf(command: Command): string {
+  // In the released schema, `Check` is one check of evidence.
+  if (pathOf(command) === 'check') return 'SelfTest';
   return pathOf(command).replaceAll(/(?:^|[ -])([a-z])/g, (_, letter: string) =>
     letter.toUpperCase(),
   );

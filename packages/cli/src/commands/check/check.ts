@@ -69,7 +69,7 @@ export async function check(
   };
   const path = join(options.out, 'report.json');
   const save = (ok: boolean): Promise<void> => {
-    const document = { apiVersion: 'witan.dev/v1', kind: 'Check', ok, ...about };
+    const document = { apiVersion: 'witan.dev/v1', kind: 'SelfTest', ok, ...about };
     return writeOutput({ path, content: `${JSON.stringify(document, null, 2)}\n` });
   };
   // A run that is killed must not leave the report of an earlier success.
@@ -88,13 +88,13 @@ export async function check(
     const { step, node, text, fix } = failed;
     const where = node === undefined ? '' : ` on ${node}`;
     const lines = `The step ${step} failed${where}.\nCause: ${text}\nFix: ${fix}\n`;
-    context.printer.result<'Check'>({ ok: false, ...about, report: path }, lines);
+    context.printer.result<'SelfTest'>({ ok: false, ...about, report: path }, lines);
     throw new CliError('CLI_CHECK_FAILED', { fields: { step, report: path } });
   }
   const next = nextCommand(context, directory, plan, evidence);
   const { length } = findings.filter(({ status }) => status === 'warning');
   const warnings = length === 0 ? '' : `, with ${length} warning${length === 1 ? '' : 's'}`;
-  context.printer.result<'Check'>(
+  context.printer.result<'SelfTest'>(
     { ok: true, ...about, report: path, evidence, trust: TRUST[tee], next },
     `All steps passed${warnings}. Wrote ${path}\n${TRUST[tee]}\nNext: ${next}\n`,
   );

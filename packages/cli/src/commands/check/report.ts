@@ -2,7 +2,7 @@
 import { CliError } from '../../errors.ts';
 import type { Output, Printer } from '../../output/printer.ts';
 
-type Finding = Output['Check']['findings'][number];
+type Finding = Output['SelfTest']['findings'][number];
 
 const TEXT_CHARS_MAX = 1500;
 
