@@ -6,6 +6,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { finished } from 'node:stream/promises';
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { LogDecoder } from '../../../packages/cli/src/logs/decoder.ts';
@@ -37,10 +38,13 @@ function cpuMs(pid: number | undefined): number {
 
 async function measure(directory: string, seconds: number, command: string, ...words: string[]) {
   const sidecar = spawn(command, words, { stdio: ['ignore', 'pipe', 'inherit'] });
-  const output = buffer(sidecar.stdout);
   const program = spawn(join(directory, '.launch'), ['--log=app', '--', ...PROGRAM]);
+  // On a busy machine, the reader can take longer to load than the launcher waits for it.
+  program.stdin.write(`${'-'.repeat(LINE.length)}\n`);
+  await once(sidecar.stdout, 'readable');
+  const output = buffer(sidecar.stdout);
   // The launcher closes these streams just before it starts the watchdog.
-  await buffer(program.stderr);
+  await finished(program.stderr.resume());
   const child = (): number =>
     Number(readFileSync(`/proc/${program.pid}/task/${program.pid}/children`));
   while (child() === 0) await setTimeout(10);

@@ -6,7 +6,8 @@ import { refusalText } from '@witan/client';
 import { splitErrorText } from '@witan/core';
 import { INITIALIZER_NAME } from '@witan/kubernetes';
 import { shellWord } from '../output/shell-word.ts';
-import type { ContainerStatus, KubeObject } from './objects.ts';
+import { logSettingsIn } from '../protections/log-readers.ts';
+import { initdataOf, type ContainerStatus, type KubeObject } from './objects.ts';
 import {
   blockingContainer,
   containerText,
@@ -257,7 +258,9 @@ function ageOf(time: string | undefined): number {
 }
 
 function logsCommand(pod: KubeObject, container: string): string {
-  return `kubectl logs ${targetOf(pod)} --container ${shellWord(container)}`;
+  const isEncrypted = logSettingsIn(initdataOf(pod)).containers.includes(container);
+  const program = isEncrypted ? 'witan' : 'kubectl';
+  return `${program} logs ${targetOf(pod)} --container ${shellWord(container)}`;
 }
 
 /** The command that shows an object's status and events. */
