@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Kubernetes, run, until } from '@witan/suite';
 import { Hypervisor } from './hypervisor.ts';
+import { missingComponents, startSnapshotter } from './real/components.ts';
 import { PAUSE_IMAGE, startRegistry, type Registry } from './registry.ts';
 import { atMostOnce, NODE_ADDRESS, step, type Rig, type Workspace } from './rig.ts';
 import { vmHandlers } from './vm/classes.ts';
@@ -12,6 +13,8 @@ export interface Handler {
   readonly name: string;
   readonly shim: string;
   readonly configuration: string;
+  /** The socket of a snapshotter of its own. */
+  readonly snapshotter?: string;
 }
 
 /** Runs until the test ends. */
@@ -24,6 +27,8 @@ export interface Cluster {
 export const NATIVE_CLASS = 'kata-qemu-snp';
 /** The class whose pods also have the forwarder of cloud-api-adaptor. */
 export const PEER_POD_CLASS = 'kata-remote';
+/** The class with the real guest components and snapshotter, if Kata's directory has them. */
+export const REAL_CLASS = 'kata-qemu-snp-real';
 /** Long enough for a busy machine. */
 export const WAIT_MS = 420_000;
 
@@ -33,16 +38,23 @@ function containerdConfiguration(
   handlers: readonly Handler[],
 ): string {
   const cri = "plugins.'io.containerd.cri.v1";
+  const ownSnapshotter = (name: string, socket: string): string => `snapshotter = "nydus"
+[${cri}.images'.runtime_platforms.${name}]
+snapshotter = "nydus"
+[proxy_plugins.nydus]
+type = "snapshot"
+address = "${socket}"
+`;
   // The annotations are those that kata-deploy configures.
   const runtimes = handlers.map(
-    ({ name, shim, configuration }) => `[${cri}.runtime'.containerd.runtimes.${name}]
+    ({ name, shim, configuration, snapshotter }) => `[${cri}.runtime'.containerd.runtimes.${name}]
 runtime_type = "io.containerd.${name}.v2"
 runtime_path = "${shim}"
 privileged_without_host_devices = true
 pod_annotations = ["io.katacontainers.*"]
 container_annotations = ["io.kubernetes.container.terminationMessage*"]
 options = { ConfigPath = "${configuration}" }
-`,
+${snapshotter === undefined ? '' : ownSnapshotter(name, snapshotter)}`,
   );
   return `version = 3
 imports = []
@@ -51,6 +63,7 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.nri.v1.nri"]
 pinned_images = { sandbox = "${PAUSE_IMAGE}" }
 registry = { config_path = "${node}/hosts" }
 use_local_image_pull = true
+disable_snapshot_annotations = ${handlers.every((one) => one.snapshotter === undefined)}
 [${cri}.runtime']
 restrict_oom_score_adj = true
 cni = { bin_dirs = ["${cache}/debian/usr/lib/cni"], conf_dir = "${node}/cni" }
@@ -106,9 +119,15 @@ export async function startNode(
 
 async function start(rig: Rig): Promise<Cluster> {
   const hypervisor = new Hypervisor(rig);
+  const real = {
+    name: REAL_CLASS,
+    shim: rig.release.shim,
+    configuration: hypervisor.realConfiguration,
+  };
   const registry = await startNode(rig, [
     { name: NATIVE_CLASS, shim: rig.release.shim, configuration: hypervisor.configuration },
     { name: PEER_POD_CLASS, shim: rig.release.shim, configuration: hypervisor.configuration },
+    ...(missingComponents(rig) ? [] : [{ ...real, snapshotter: startSnapshotter(rig) }]),
     ...vmHandlers(rig),
   ]);
   return { hypervisor, registry };

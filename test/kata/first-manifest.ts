@@ -21,8 +21,12 @@ function signerOf({ keyFile }: Owner): Signer {
   };
 }
 
-/** Sets a manifest without workloads, and publishes the reference values for other machines. */
-export async function setFirstManifest(owner: Owner): Promise<void> {
+/**
+ * Sets a manifest without workloads, and publishes the reference values for other machines.
+ *
+ * @returns the cluster's ID
+ */
+export async function setFirstManifest(owner: Owner): Promise<string> {
   const text = owner.read(VALUES);
   const { coordinators } = JSON.parse(text) as { readonly coordinators: unknown };
   const publicKey = readFileSync(owner.keyFile.replace('.key.', '.pub.'), 'utf8');
@@ -54,4 +58,5 @@ export async function setFirstManifest(owner: Owner): Promise<void> {
       binaryData: { 'reference-values.json.gz': gzipSync(text).toString('base64') },
     }),
   );
+  return clusterId;
 }

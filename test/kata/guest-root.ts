@@ -24,7 +24,7 @@ const MASKED_UNITS = [
 const source = (name: string): string => join(import.meta.dirname, name);
 
 /** Returns the path of a file in a layer, after creating its directory. */
-function place(layer: string, path: string): string {
+export function place(layer: string, path: string): string {
   mkdirSync(dirname(join(layer, path)), { recursive: true });
   return join(layer, path);
 }

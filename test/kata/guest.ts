@@ -9,6 +9,7 @@ import { gzipSync } from 'node:zlib';
 import { until } from '@witan/suite';
 import { closingParameters } from '../../packages/cli/src/kata/closing-parameters.ts';
 import { guestLayer, nativeLayer } from './guest-root.ts';
+import { componentsLayer } from './real/components.ts';
 import type { Rig } from './rig.ts';
 import { dial, type Connection } from './ttrpc.ts';
 
@@ -27,6 +28,8 @@ export interface GuestOptions {
   readonly removed?: readonly string[];
   /** Path of a network namespace. Default: a new one. */
   readonly network?: string;
+  /** Runs the real guest components, with the room for images that such a machine has. */
+  readonly real?: { readonly memoryMiB: number; readonly runShare: number } | undefined;
 }
 
 /** A guest that has started its agent, or has ended instead. */
@@ -34,6 +37,8 @@ export interface Guest {
   readonly directory: string;
   /** Undefined if the guest ended before its agent listened. */
   readonly agent: Connection | undefined;
+  /** The path at which the test sees a file of the guest. */
+  readonly pathOf: (path: string) => string;
   /** Runs a shell script as root in the guest's namespaces, and returns its output. */
   readonly shell: (script: string) => Promise<string>;
   readonly stop: () => Promise<void>;
@@ -48,6 +53,8 @@ const KATA_PARAMETERS = [
 const DOMAIN_NAME = 'sysctl.kernel.domainname=';
 const BOOT_MS = 180_000;
 const SECTOR_BYTES = 512;
+/** The share of its memory that the kernel of a TDX guest leaves. */
+const USABLE = 1856 / 2048;
 
 /** The parameters that `witan evidence reference-values` adds for an SEV-SNP guest. */
 export function closedGuest(hasCocoExtension = false): readonly string[] {
@@ -80,6 +87,10 @@ function writeLaunch(directory: string, options: GuestOptions, words: readonly s
   write('directories', lines(directories));
   write('removed', lines(removed));
   write('console', '');
+  const { real } = options;
+  const size = (share = 1 / 2): string =>
+    real ? `${Math.floor(real.memoryMiB * USABLE * share)}m` : '50%';
+  write('sizes', `${size(real?.runShare)} ${size()}\n`);
   if (initdata !== undefined) write('initdata.img', initdataDisk(initdata));
 }
 
@@ -87,8 +98,11 @@ function writeLaunch(directory: string, options: GuestOptions, words: readonly s
 export async function startGuest(rig: Rig, options: GuestOptions): Promise<Guest> {
   const directory = join(rig.directory, 'guests', options.name);
   const words = [...KATA_PARAMETERS, ...(options.parameters ?? closedGuest())];
+  // The default of six seconds is too short for a busy machine.
+  if (options.real) words.push('agent.launch_process_timeout=120');
   writeLaunch(directory, options, words);
-  const layers = [nativeLayer(rig), guestLayer(rig), join(rig.cache, 'root')].join(':');
+  const top = options.real ? [componentsLayer(rig)] : [];
+  const layers = [...top, nativeLayer(rig), guestLayer(rig), join(rig.cache, 'root')].join(':');
   const images = join(rig.directory, 'layers');
   mkdirSync(images, { recursive: true });
   const log = openSync(join(directory, 'boot.log'), 'w');
@@ -104,12 +118,14 @@ export async function startGuest(rig: Rig, options: GuestOptions): Promise<Guest
   const agent = await until(`the agent in ${directory}`, BOOT_MS, async () =>
     hasEnded() ? null : await dial(join(directory, 'shared/agent.sock')).catch(() => undefined),
   );
+  const init = (): string =>
+    readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8').trim();
   return {
     directory,
+    pathOf: (path) => `/proc/${init()}/root${path}`,
     agent: agent ?? undefined,
     shell: async (script) => {
-      const init = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8').trim();
-      const enter = ['--target', init, '--mount', '--pid', '--net', '--uts', '--ipc'];
+      const enter = ['--target', init(), '--mount', '--pid', '--net', '--uts', '--ipc'];
       const env = { PATH: '/usr/local/bin:/usr/sbin:/usr/bin' };
       const command = [...enter, '/bin/sh', '-ec', script];
       return (await promisify(execFile)('nsenter', command, { env, maxBuffer: 2 ** 28 })).stdout;

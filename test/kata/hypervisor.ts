@@ -11,6 +11,7 @@ import { AGENT, callGuest, codecOf, systemdCgroup } from './agent.ts';
 import { EphemeralDisks } from './disks.ts';
 import { closedGuest, startGuest, type Guest, type GuestOptions } from './guest.ts';
 import { startPeerPod } from './peer-pod.ts';
+import { simulateHardware } from './real/hardware.ts';
 import { Recording } from './recording.ts';
 import type { Rig } from './rig.ts';
 import { serve, type Call, type Reply } from './ttrpc.ts';
@@ -33,10 +34,14 @@ interface Created {
 
 const SERVICE = 'hypervisor.Hypervisor';
 const INITDATA = 'io.katacontainers.config.hypervisor.cc_init_data';
+/** The sum of the pod's limits, because the remote hypervisor has no default size. */
+const LIMIT_MIB = 'io.katacontainers.config.hypervisor.default_memory';
+/** `default_memory` of the Go runtime's confidential classes. */
+const DEFAULT_MIB = 2048;
 const POD_NAME = 'io.kubernetes.cri.sandbox-name';
 
 /** The settings of Kata's confidential classes, as far as the remote hypervisor supports them. */
-const configuration = (socket: string): string => `[hypervisor.remote]
+const configuration = (socket: string, isReal: boolean): string => `[hypervisor.remote]
 remote_hypervisor_socket = "${socket}"
 remote_hypervisor_timeout = 600
 enable_annotations = ["cc_init_data"]
@@ -51,7 +56,7 @@ disable_guest_seccomp = true
 disable_guest_empty_dir = true
 sandbox_cgroup_only = true
 static_sandbox_resource_mgmt = true
-experimental_force_guest_pull = true
+experimental_force_guest_pull = ${!isReal}
 create_container_timeout = 120
 `;
 
@@ -59,6 +64,8 @@ create_container_timeout = 120
 export class Hypervisor {
   /** The shim's configuration file. */
   readonly configuration: string;
+  /** The same for guests with the real components. */
+  readonly realConfiguration: string;
   /** All guests so far, the oldest first. */
   readonly guests: PodGuest[] = [];
   /** Chooses the interceptor of each new guest, by the name of its pod. */
@@ -71,14 +78,22 @@ export class Hypervisor {
 
   constructor(rig: Rig) {
     this.#rig = rig;
-    const socket = join(rig.directory, 'hypervisor.sock');
-    this.configuration = join(rig.directory, 'configuration-remote.toml');
-    writeFileSync(this.configuration, configuration(socket));
+    this.configuration = this.#listen('remote', false);
+    this.realConfiguration = this.#listen('real', true);
+  }
+
+  /** @returns the configuration file of the shims that are to call this socket */
+  #listen(name: string, isReal: boolean): string {
+    const rig = this.#rig;
+    const socket = join(rig.directory, `hypervisor-${name}.sock`);
+    const file = join(rig.directory, `configuration-${name}.toml`);
+    writeFileSync(file, configuration(socket, isReal));
     serve(socket, async ({ method, payload }) => {
       const codec = codecOf(rig, SERVICE, method);
       const request = codec.decodeRequest(payload) as unknown as Created;
-      return codec.encodeResponse(await this.#handle(method, request));
+      return codec.encodeResponse(await this.#handle(method, request, isReal));
     });
+    return file;
   }
 
   /** The newest guest of a pod. */
@@ -88,7 +103,7 @@ export class Hypervisor {
     return found;
   }
 
-  async #handle(method: string, request: Created): Promise<JsonObject> {
+  async #handle(method: string, request: Created, isReal: boolean): Promise<JsonObject> {
     const { id } = request;
     if (method === 'CreateVM') {
       // A shim that cleans up after another one repeats this call.
@@ -96,7 +111,7 @@ export class Hypervisor {
       return { agentSocketPath: this.#relayPath(id) };
     }
     const [created, running] = [this.#created.get(id), this.#running.get(id)];
-    if (method === 'StartVM' && created !== undefined) await this.#start(created);
+    if (method === 'StartVM' && created !== undefined) await this.#start(created, isReal);
     if (method === 'StopVM' && running !== undefined) {
       this.#running.delete(id);
       running.relay.close();
@@ -109,14 +124,19 @@ export class Hypervisor {
     return join(this.#rig.directory, `${id.slice(0, 12)}.sock`);
   }
 
-  async #start({ id, annotations, networkNamespacePath: network }: Created): Promise<void> {
+  async #start(
+    { id, annotations, networkNamespacePath: network }: Created,
+    isReal: boolean,
+  ): Promise<void> {
     const rig = this.#rig;
     const [pod = id, text = ''] = [annotations[POD_NAME], annotations[INITDATA]];
     const isPacked = text.startsWith('H4sI');
     const initdata = isPacked ? gunzipSync(Buffer.from(text, 'base64')) : Buffer.from(text);
     // The shim does not say which runtime class a pod has.
     const start = /"peerPod": ?true/.test(initdata.toString()) ? startPeerPod : startGuest;
+    const memoryMiB = DEFAULT_MIB + Number(annotations[LIMIT_MIB] ?? 0);
     const guest = await start(rig, {
+      real: isReal ? { memoryMiB, runShare: 1 / 2 } : undefined,
       name: `${pod.slice(0, 24)}-${id.slice(0, 6)}`,
       network,
       initdata: text === '' ? undefined : initdata,
@@ -126,8 +146,12 @@ export class Hypervisor {
     if (guest.agent === undefined) throw new Error(`the guest has ended; see ${guest.directory}`);
     const recording = new Recording(rig);
     const interceptor = this.interceptor(pod);
-    const forward = (call: Call): Promise<Reply> =>
-      recording.note(call, callGuest(rig, guest, call));
+    const forward = async (call: Call): Promise<Reply> => {
+      const reply = await recording.note(call, callGuest(rig, guest, call));
+      const isCreated = call.method === 'CreateContainer' && reply.code === 0;
+      if (isReal && isCreated) await simulateHardware(rig, guest, call);
+      return reply;
+    };
     const disks = new EphemeralDisks(rig, network);
     const relay = serve(this.#relayPath(id), async (sent) => {
       if (disks.isCopyOfDisk(sent)) return { code: 0, message: '', payload: new Uint8Array() };

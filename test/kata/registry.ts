@@ -1,6 +1,6 @@
 /**
- * The test's registry. The node pulls images from it. Guests ask it which unpacked
- * layers make up an image, and get the simulated build in place of Witan's production images.
+ * The test's registry. The node pulls images from it. The data hub's stand-in asks it which
+ * unpacked layers make up an image, and gets the simulated build in place of a production image.
  */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,7 +19,8 @@ export const REGISTRY_URL: string = `http://${NODE_ADDRESS}:5000`;
 export const DIST: string = join(REPOSITORY, 'dist');
 
 const MANIFEST_TYPE = 'application/vnd.oci.image.manifest.v1+json';
-const KEYS = '/opt/witan/simulated-keys';
+/** The directory of the simulated hardware's keys in Witan's containers. */
+export const KEYS = '/opt/witan/simulated-keys';
 const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 interface Manifest {
@@ -84,6 +85,26 @@ export class Registry {
     this.#digests.set(name.slice(name.indexOf('/') + 1), manifest.digest);
     const reference = `${name}@${manifest.digest}`;
     this.configurations[reference] = this.#json(this.#manifest(manifest.digest).config.digest);
+    return reference;
+  }
+
+  /** Adds a copy of an image with changed layers, and returns its reference. */
+  copy(
+    image: string,
+    name: string,
+    change: (layer: Uint8Array) => { readonly blob: Uint8Array; readonly descriptor: object },
+  ): string {
+    const store = (blob: Uint8Array): string => {
+      this.#blobs.set(digestOf(blob), blob);
+      return digestOf(blob);
+    };
+    const manifest = this.#manifest(image.slice(image.indexOf('@') + 1));
+    const layers = manifest.layers.map(({ digest }) => {
+      const { blob, descriptor } = change(this.#blob(digest));
+      return { ...descriptor, digest: store(blob), size: blob.length };
+    });
+    const reference = `${name}@${store(Buffer.from(JSON.stringify({ ...manifest, layers })))}`;
+    this.configurations[reference] = this.configurations[image];
     return reference;
   }
 

@@ -10,6 +10,8 @@ export interface Call {
   readonly service: string;
   readonly method: string;
   readonly payload: Uint8Array;
+  /** Default: 0, which means none. */
+  readonly timeoutNs?: number;
 }
 
 /** A response. `code` is a gRPC status code. */
@@ -58,7 +60,7 @@ function varint(value: number): number[] {
 }
 
 /** Encodes the values as the fields 1, 2 and so on. */
-function encode(...values: readonly (Uint8Array | string | number)[]): Buffer {
+export function encode(...values: readonly (Uint8Array | string | number)[]): Buffer {
   const parts = values.flatMap((value, index) => {
     const tag = (index + 1) * 8;
     if (typeof value === 'number') return [Buffer.from([tag, ...varint(value)])];
@@ -109,10 +111,10 @@ export async function dial(
   socket.on('close', () => waiting.forEach((resolve) => resolve(CLOSED)));
   return {
     close: () => socket.destroy(),
-    call: async ({ service, method, payload }) => {
+    call: async ({ service, method, payload, timeoutNs = 0 }) => {
       if (socket.destroyed) return CLOSED;
       stream += 2;
-      send(socket, stream, REQUEST, encode(service, method, payload));
+      send(socket, stream, REQUEST, encode(service, method, payload, timeoutNs));
       return await new Promise((resolve) => waiting.set(stream, resolve));
     },
   };
@@ -122,7 +124,8 @@ export async function dial(
 export function serve(path: string, handle: (call: Call) => Promise<Uint8Array | Reply>): Server {
   const answer = async (socket: Socket, stream: number, fields: Fields): Promise<void> => {
     const [service, method] = [bytesOf(fields, 1).toString(), bytesOf(fields, 2).toString()];
-    const result = await handle({ service, method, payload: bytesOf(fields, 3) }).catch(
+    const timeoutNs = Number(fields.get(4) ?? 0);
+    const result = await handle({ service, method, payload: bytesOf(fields, 3), timeoutNs }).catch(
       (error: unknown) => ({ ...CLOSED, code: INTERNAL, message: String(error) }),
     );
     const reply = 'code' in result ? result : { code: 0, message: '', payload: result };

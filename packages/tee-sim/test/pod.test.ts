@@ -72,6 +72,13 @@ describe('a simulated guest in a pod', () => {
     expect(verdict).toMatchObject({ ok: true, claims: { reportedTcb: tcb } });
   });
 
+  it('has no endorsements on a bare chip', async () => {
+    const env = { ...podWith(initdata), WITAN_SIM_KEYS: simDirectory() };
+    writeFileSync(join(env.WITAN_SIM_KEYS, 'bare-chip'), 'node\n');
+    const evidence = await simulatedProgramProvider('initializer', env).collect(new Uint8Array(64));
+    expect(evidence.endorsements).toEqual({});
+  });
+
   it('writes nothing to the Secret', async () => {
     const before = readdirSync(keys);
     await verdictOn(podWith(initdata));

@@ -56,7 +56,9 @@ ln -s pts/ptmx dev/ptmx
 touch dev/console
 mount --bind "$directory/console" dev/console
 
-mount -t tmpfs -o mode=755 tmpfs run
+read -r run_size shm_size <"$directory/sizes"
+mount -t tmpfs -o "nosuid,nodev,size=$shm_size" tmpfs dev/shm
+mount -t tmpfs -o "mode=755,size=$run_size" tmpfs run
 mkdir run/witan-test
 mount --bind "$directory/shared" run/witan-test
 while read -r path; do mkdir -p ".$path"; done <"$directory/directories"

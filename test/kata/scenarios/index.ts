@@ -1,5 +1,8 @@
 /** The scenarios, by their names on the command line, in the order in which they run. */
 import { policyMutants } from '../policy/mutants.ts';
+import { privateImagesScenario } from '../real/private-images.ts';
+import { pullsScenario } from '../real/pulls.ts';
+import { realShopScenario } from '../real/shop.ts';
 import type { Scenario } from '../rig.ts';
 import { agentAsInitScenario } from '../vm/agent-as-init.ts';
 import { checkVolumeScenario } from '../vm/check-volume.ts';
@@ -37,6 +40,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'vm-postgres': postgresScenario,
   'vm-check-volume': checkVolumeScenario,
   'vm-helm': helmScenario,
+  'real-pulls': pullsScenario,
+  // Late, because the node then lists images without their layers.
+  'real-private-images': privateImagesScenario,
+  'real-shop': realShopScenario,
   // Last, because it covers the node's /dev.
   'power-cut': powerCutScenario,
 };

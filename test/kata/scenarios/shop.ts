@@ -9,13 +9,18 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describeError } from '@witan/core';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
-import { clusterOf, WAIT_MS } from '../cluster.ts';
+import { clusterOf, NATIVE_CLASS, WAIT_MS } from '../cluster.ts';
 import { ownerOf } from '../coordinators.ts';
+import type { PodGuest } from '../hypervisor.ts';
 import { recordPod } from '../record-pod.ts';
 import type { Registry } from '../registry.ts';
 import { atMostOnce, REPOSITORY, step, type Rig } from '../rig.ts';
 
-const FILES = ['--file=shop.yaml', '--config=witan.json', '--namespace=shop'];
+const filesOf = ({ cluster }: Owner): readonly string[] => [
+  '--file=shop.yaml',
+  '--config=witan.json',
+  `--namespace=${cluster.namespace}`,
+];
 const CALLER = { 'witan.dev/calls': 'orders:8443', 'witan.dev/logs': '*' };
 const CONFIGURATION = {
   options: { mesh: true, 'image-configurations': 'images.json' },
@@ -60,21 +65,28 @@ stringData: { key: ${FIRST_KEY} }
 `;
 }
 
-/** Deploys the shop when the first scenario needs it. */
-export const deployShop: (rig: Rig) => Promise<Owner> = atMostOnce(async (rig) => {
-  const owner = await ownerOf(rig);
+/** Deploys the shop in the namespace of an owner's Coordinators. */
+export async function deployShopFor(rig: Rig, owner: Owner, runtimeClass: string): Promise<Owner> {
   const { registry } = await clusterOf(rig);
-  owner.write('shop.yaml', await shopYaml(registry));
+  const yaml = (await shopYaml(registry))
+    .replaceAll(NATIVE_CLASS, runtimeClass)
+    .replaceAll(/(?<=name(?:space)?: )shop(?=\s)|shop(?=\.svc)/g, owner.cluster.namespace);
+  owner.write('shop.yaml', yaml);
   owner.write('images.json', JSON.stringify(registry.configurations));
   owner.write('witan.json', JSON.stringify(CONFIGURATION));
   await step('deployed the shop', async () => {
-    const deploy = ['deploy', ...FILES, '--timeout=420'];
+    const deploy = ['deploy', ...filesOf(owner), '--timeout=420'];
     assert.match((await owner.tryWitan(deploy)).stderr, /CLI_SECRETS_MISSING/);
-    await owner.ask(['secret', 'set', ...FILES, '--owner-key', owner.keyFile]);
+    await owner.ask(['secret', 'set', ...filesOf(owner), '--owner-key', owner.keyFile]);
     assert.match(await owner.witan(deploy), /^Verified/m);
   });
   return owner;
-});
+}
+
+/** Deploys the shop when the first scenario needs it. */
+export const deployShop: (rig: Rig) => Promise<Owner> = atMostOnce(async (rig) =>
+  deployShopFor(rig, await ownerOf(rig), NATIVE_CLASS),
+);
 
 /** Waits until a container's log matches, and returns the log. */
 export async function logMatching(
@@ -105,7 +117,8 @@ async function visit(owner: Owner, service: string, port: number, name: string):
   return await text(response);
 }
 
-async function order(owner: Owner, key: string): Promise<string> {
+/** Waits for an order that was paid with this key. The owner needs `root.pem`. */
+export async function order(owner: Owner, key: string = FIRST_KEY): Promise<string> {
   const attempt = async (): Promise<string | undefined> => {
     const body = await visit(owner, 'storefront', 443, 'shop.example.com').catch(String);
     owner.write('last-order.txt', body);
@@ -114,7 +127,9 @@ async function order(owner: Owner, key: string): Promise<string> {
   return await until('an order through the storefront', WAIT_MS, attempt, 1_000);
 }
 
-async function leaderOf(owner: Owner): Promise<{ readonly slot: string; readonly epoch: number }> {
+export async function leaderOf(
+  owner: Owner,
+): Promise<{ readonly slot: string; readonly epoch: number }> {
   const { epoch, members } = JSON.parse(await owner.ask(['cluster', 'members', '--json'])) as {
     readonly epoch: number;
     readonly members: readonly { readonly slot: string; readonly role: string }[];
@@ -122,7 +137,8 @@ async function leaderOf(owner: Owner): Promise<{ readonly slot: string; readonly
   return { epoch, slot: members.find(({ role }) => role === 'leader')?.slot ?? '' };
 }
 
-async function checkProtection(rig: Rig, owner: Owner): Promise<void> {
+/** @param guests those of the shop and its Coordinators */
+export async function checkProtection(owner: Owner, guests: readonly PodGuest[]): Promise<void> {
   const { cluster } = owner;
   const [receipts = ''] = await podsOf(owner, 'receipts');
   const log = await logMatching(owner, receipts, 'worker', /orders: \{.*\nstorefront: .*\n/);
@@ -131,7 +147,6 @@ async function checkProtection(rig: Rig, owner: Owner): Promise<void> {
   await assert.rejects(visit(owner, 'orders', 8443, 'orders'), /ECONNRESET|disconnected/);
   const objects = await cluster.kubectl('get', 'secrets,pods,statefulsets', '-o=json');
   assert.doesNotMatch(objects, new RegExp(`${FIRST_KEY}|${btoa(FIRST_KEY.slice(0, 15))}`));
-  const { guests } = (await clusterOf(rig)).hypervisor;
   // The termination message of a container with hidden output is hidden too.
   const refusals = guests
     .flatMap(({ recording }) => recording.refusals)
@@ -148,7 +163,9 @@ export async function shopScenario(rig: Rig): Promise<void> {
   const { hypervisor } = await clusterOf(rig);
   owner.write('root.pem', await owner.ask(['root-ca']));
   const first = await step('an order crossed the mesh', () => order(owner, FIRST_KEY));
-  await step('unlisted calls and exec were refused', () => checkProtection(rig, owner));
+  await step('unlisted calls and exec were refused', () =>
+    checkProtection(owner, hypervisor.guests),
+  );
   await recordPod(rig, owner, 'orders-0', 'go/meshed-orders');
   const before = await leaderOf(owner);
   const lost = hypervisor.guestOf(before.slot);
@@ -163,7 +180,7 @@ export async function shopScenario(rig: Rig): Promise<void> {
   });
   await step('a new value of the held Secret reached the running pod', async () => {
     owner.write('shop.yaml', owner.read('shop.yaml').replace(FIRST_KEY, SECOND_KEY));
-    await owner.ask(['secret', 'set', ...FILES, '--owner-key', owner.keyFile]);
+    await owner.ask(['secret', 'set', ...filesOf(owner), '--owner-key', owner.keyFile]);
     const second = await order(owner, SECOND_KEY);
     assert.equal(second, first.replace(sha256(FIRST_KEY), sha256(SECOND_KEY)));
   });

@@ -27,6 +27,9 @@ import { INITDATA_VARIABLE } from '../wire/guest-link.ts';
 /** Environment variable with the directory of the simulated hardware's keys. */
 export const KEYS_VARIABLE = 'WITAN_SIM_KEYS';
 
+/** An optional key of the Secret: one chip for all pods, whose evidence has no endorsements. */
+const BARE_CHIP = 'bare-chip';
+
 /** Maximum size of decompressed initdata, in bytes. */
 const INITDATA_BYTES_MAX = 1024 * 1024;
 
@@ -44,15 +47,19 @@ export async function podHardware(program: string, env: NodeJS.ProcessEnv): Prom
       : { name: program, root: BUNDLE.directory, ...BUNDLE.program(program) };
   if (spec === undefined) throw noHardware('program', program);
   const { digest } = await measureProgram(spec, 1);
+  const bareChip = join(directory, BARE_CHIP);
+  const isBare = existsSync(bareChip);
   const inputs = {
     program: digest,
     vcpus: 1,
     configDigest: configDigest(env[INITDATA_VARIABLE] ?? ''),
-    chip: hostname(),
+    chip: isBare ? readFileSync(bareChip, 'utf8').trim() : hostname(),
   };
-  const overrides = firmwareOf(join(directory, `firmware.${inputs.chip}`));
+  const overrides = firmwareOf(join(directory, `firmware.${hostname()}`));
   const tee = isOnAzure(env) ? 'az-snp' : 'snp';
-  return guestHardware(new SimulatedHost(directory, hierarchy), inputs, { tee, overrides }, {});
+  const absent = ['vcek', 'crl', 'root', 'certificateTable'] as const;
+  const plan = { tee, overrides, ...(isBare && { collateral: { absent } }) } as const;
+  return guestHardware(new SimulatedHost(directory, hierarchy), inputs, plan, {});
 }
 
 /** The optional key `firmware.POD` of the Secret holds the pod's TCB after an update. */
