@@ -103,4 +103,4 @@ export { locatorOf, type Locate } from './problems/locate.ts';
 export type { Position, Report } from './report.ts';
 export { keyBrokerEndpointOf } from './install/key-broker.ts';
 export { addressAllocator } from './mesh/addresses.ts';
-export { CLOSED_PROXY } from './objects/image-pull.ts';
+export { CLOSED_PROXY_URL } from './objects/image-pull.ts';

@@ -42,7 +42,7 @@ function stepsOf(test: DeploymentUnderTest) {
     await test.current.witan([...argv, '--owner-key', ownerKeyFile, ...options]);
   };
   /** Waits until each slot's current process has wrapped so many seeds. */
-  const serving = async (seeds = 1): Promise<void> => {
+  const expectServing = async (seeds = 1): Promise<void> => {
     for (const slot of SLOTS) {
       await until(`a wrapped seed of ${slot}`, 60_000, async () => {
         const log = await readFile(cluster().layout.log(slot), 'utf8');
@@ -52,7 +52,7 @@ function stepsOf(test: DeploymentUnderTest) {
     }
     await waitUntilServing(cluster());
   };
-  const stuck = (code: string) =>
+  const expectStuck = (code: string) =>
     waitForStatuses(
       cluster(),
       code,
@@ -81,7 +81,7 @@ function stepsOf(test: DeploymentUnderTest) {
     await cluster().killSlot('witan-2');
     await cluster().startSlot('witan-2', { version });
     await waitUntilServing(cluster());
-    await serving();
+    await expectServing();
     return version;
   };
   const say = (...argv: readonly string[]) => witan('config', ...argv);
@@ -101,24 +101,25 @@ function stepsOf(test: DeploymentUnderTest) {
     );
     expect(code, stderr).toBe(0);
   };
-  const steps = { owner, serving, stuck, save, cutPower, beginUpgrade, activate };
+  const steps = { owner, expectServing, expectStuck, save, cutPower, beginUpgrade, activate };
   return { ...steps, fetchShare, recover, say, pod };
 }
 
 describe('without a floor keeper', () => {
   const test = useDeployment({ sealing });
-  const { owner, serving, stuck, save, cutPower, beginUpgrade, activate, say, pod } = stepsOf(test);
+  const { owner, expectServing, expectStuck, save, cutPower, beginUpgrade, activate, say, pod } =
+    stepsOf(test);
   const { fetchShare, recover } = stepsOf(test);
   const isRotationDue = async (): Promise<boolean> =>
     (await say('doctor')).stdout.includes('may still decrypt the seed');
   let version: Upgrade;
 
   it('serves again by itself, if one replica is back on its processor (I7, I8)', async () => {
-    await serving();
+    await expectServing();
     const before = await pod('before');
     await save('first');
     await cutPower([{}, chip(1), chip(2)]);
-    await serving();
+    await expectServing();
     expect(await pod('after')).toEqual({ ...before, code: 0 });
     const { stdout } = await say('verify', '--manifest', test.current.manifestFile);
     expect(stdout).toMatch(/provider[^]*witan cluster confirm/);
@@ -126,32 +127,32 @@ describe('without a floor keeper', () => {
 
   it('wraps the seed again where a replica has moved', LONG, async () => {
     await cutPower([chip(3), chip(1), chip(4)]);
-    await serving();
+    await expectServing();
   });
 
   it('keeps disks on other processors sealed, until owners bring shares', LONG, async () => {
     await fetchShare();
     await cutPower();
-    await stuck('OTHER_GUEST');
+    await expectStuck('OTHER_GUEST');
     await recover();
-    await serving();
+    await expectServing();
   });
 
   it('unseals on newer firmware, and then no longer on older', LONG, async () => {
     await cutPower(all(NEWER));
-    await serving();
+    await expectServing();
     await cutPower();
-    await stuck('NO_PROCESSOR_KEY');
+    await expectStuck('NO_PROCESSOR_KEY');
     await recover();
-    await serving();
+    await expectServing();
   });
 
   it('waits for owners after a power cut between two builds (I12)', LONG, async () => {
     version = await beginUpgrade();
     await cutPower([{}, {}, { version }]);
-    await stuck('MANIFEST_UNCONFIRMED');
+    await expectStuck('MANIFEST_UNCONFIRMED');
     await cutPower(all({ version }));
-    await serving();
+    await expectServing();
   });
 
   it('asks for a rotation after a build is retired, and survives cuts in it', LONG, async () => {
@@ -159,20 +160,20 @@ describe('without a floor keeper', () => {
     await listCoordinators(test.current, version.after);
     await owner('rotate', 'seed', 'prepare');
     await cutPower(all({ version }));
-    await serving();
+    await expectServing();
     expect(await isRotationDue()).toBe(true);
     await activate();
-    await serving(2);
+    await expectServing(2);
     expect(await isRotationDue()).toBe(false);
     await cutPower(all({ version }));
-    await serving();
+    await expectServing();
   });
 
   it('lets the retired build open only its old disks, and owners refuse it', LONG, async () => {
     await cutPower();
-    await stuck('OTHER_GUEST');
+    await expectStuck('OTHER_GUEST');
     await cutPower([], 'first');
-    await serving();
+    await expectServing();
     const statuses = await statusesOf(test.current.cluster);
     expect(statuses.map(({ generation }) => generation)).toEqual([1, 1, 1]);
     expect((await say('history', '--timeout', '5')).stderr).toMatch(/CLIENT_COORDINATOR_REFUSED/);
@@ -188,20 +189,29 @@ describe('with a floor keeper', LONG, () => {
   });
   afterAll(() => keeper.etcd.stop());
   const test = useDeployment(settings);
-  const { owner, serving, stuck, save, cutPower, beginUpgrade, activate, fetchShare, recover } =
-    stepsOf(test);
+  const {
+    owner,
+    expectServing,
+    expectStuck,
+    save,
+    cutPower,
+    beginUpgrade,
+    activate,
+    fetchShare,
+    recover,
+  } = stepsOf(test);
   let version: Upgrade;
 
   it('keeps old disks sealed, and unseals between two builds and firmware levels', async () => {
-    await serving();
+    await expectServing();
     await save('old');
     version = await beginUpgrade();
     for (const slot of SLOTS) await test.current.cluster.signalSlot(slot, 'SIGSTOP');
     await save('new');
     await cutPower([], 'old');
-    await stuck('BELOW_KEPT_MARK');
+    await expectStuck('BELOW_KEPT_MARK');
     await cutPower([{}, NEWER, { version }], 'new');
-    await serving();
+    await expectServing();
   });
 
   it('takes shares after a cut between activating a seed and wrapping it', async () => {
@@ -217,7 +227,7 @@ describe('with a floor keeper', LONG, () => {
     await fetchShare();
     await cutPower(all({ version }));
     await recover();
-    await serving();
+    await expectServing();
     // The retired build held this seed, because it was prepared too early.
     const statuses = await statusesOf(cluster);
     expect(statuses.map((one) => one.sealing?.rotationDue)).toEqual([true, true, true]);

@@ -149,10 +149,9 @@ describe('the dialer', () => {
     await expect(dialer.dial()).rejects.toMatchObject(refused(/no mesh certificate/));
     const closed = await dialerTo(via, { port: 22 });
     await expect(closed.dialer.check()).rejects.toMatchObject({ code: 'CLIENT_PORT_CLOSED' });
-    server.prependListener(
-      'connection',
-      (socket: TLSSocket) => void process.nextTick(() => socket.destroy()),
-    );
+    server.prependListener('connection', (socket: TLSSocket) => {
+      process.nextTick(() => socket.destroy());
+    });
     await expect(dialer.dial()).rejects.toMatchObject({ code: 'CLIENT_POD_UNREACHABLE' });
   });
 

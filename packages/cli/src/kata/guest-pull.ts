@@ -1,5 +1,5 @@
 /** Conditions under which a real guest cannot pull its images. It reports none of them clearly. */
-import { CLOSED_PROXY, type NetworkSettings } from '@witan/kubernetes';
+import { CLOSED_PROXY_URL, type NetworkSettings } from '@witan/kubernetes';
 import { CliError } from '../errors.ts';
 import { parseToml, type TomlTable } from './toml.ts';
 
@@ -29,7 +29,7 @@ export function loopbackWarnings(
  */
 export function redirectWarnings(pod: string, image: TomlTable | undefined): readonly string[] {
   const proxies = image?.get('image_pull_proxy');
-  const isBlocked = proxies instanceof Map && proxies.get('http_proxy') === CLOSED_PROXY;
+  const isBlocked = proxies instanceof Map && proxies.get('http_proxy') === CLOSED_PROXY_URL;
   if (isBlocked && (proxies.get('no_proxy') ?? '') === '') return [];
   const cause = isBlocked ? 'for the exceptions from its proxy' : 'without a generated cdh.toml';
   return [

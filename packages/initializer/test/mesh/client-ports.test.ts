@@ -50,10 +50,11 @@ async function start(...keys: readonly KeyObject[]) {
 it('lets only a listed key reach the program', NEEDS_FFI, async () => {
   const { pod, open, reached } = await start(alice);
   const listed = open(as(alice));
-  const [[session], answer] = await Promise.all([once(listed.socket, 'session'), listed.echo()]);
+  const ticket = once(listed.socket, 'session') as Promise<[Buffer]>;
+  const [[session], answer] = await Promise.all([ticket, listed.echo()]);
   expect(answer).toBe('ping');
   const borrowed = { ...as(bob), cert: as(bob).cert + as(alice).cert };
-  for (const options of [{}, as(bob), borrowed, { session: session as Buffer }]) {
+  for (const options of [{}, as(bob), borrowed, { session }]) {
     expect(await open(options).echo()).toBe('closed');
   }
   expect(reached()).toBe(1);

@@ -31,7 +31,7 @@ const IMAGE_DIRECTORY = '/dev/shm/witan/guest-image';
  * loopback. Plain HTTP therefore goes to a port on which nothing can listen. The owner's proxy
  * would not do: the host resolves its name.
  */
-export const CLOSED_PROXY = 'http://127.0.0.1:0';
+export const CLOSED_PROXY_URL = 'http://127.0.0.1:0';
 
 /** Whether a bind mount of this path of the guest can expose moved images. */
 export function reachesMovedImages(source: string): boolean {
@@ -62,7 +62,7 @@ export function imageTable(settings: PullSettings, kernel: KernelParameters): st
   });
   const proxies = tomlTable('image.image_pull_proxy', {
     https_proxy: proxy ?? kernel.get('agent.https_proxy'),
-    http_proxy: CLOSED_PROXY,
+    http_proxy: CLOSED_PROXY_URL,
     no_proxy: withoutLoopback(proxyExcept ?? kernel.get('agent.no_proxy')),
   });
   const tables = [image, proxies, ...mirrorTables(registryMirror ?? [])];
