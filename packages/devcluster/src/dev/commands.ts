@@ -59,6 +59,7 @@ export const DEV_COMMANDS: readonly Definition[] = [
     description: 'start a replica for a slot',
     flags: { ...IN_DIRECTORY, '--tee <kind>': 'simulated TEE: snp or tdx (default: unchanged)' },
     example: 'witan dev start witan-1',
+    exitCodes: VERIFY_CODES,
     run: async (context, slot, options) => (await import('./dev.ts')).start(context, options, slot),
   }),
   command('dev slots <n>', {
