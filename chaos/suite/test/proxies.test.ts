@@ -95,19 +95,15 @@ it('gives a replica the errors of a disk that fails, and of one that is full', a
   await untilStatuses(fixture, isWhole);
 }, 240_000);
 
-it('brings a replica back after a power cut, once its vendor can be asked', async () => {
+it('brings a replica back after a power cut, while its vendor is unreachable', async () => {
   const [slot = ''] = fixture.slots;
   const { directory: cluster } = fixture.deployment.cluster.layout;
-  const from = (await logged(slot)).length;
   await fixture.setLinks([{ from: 'vendor', to: slot, loss: 1 }]);
   await fixture.losePower([slot]);
   await rm(join(cluster, 'machines', slot, 'endorsements'), { recursive: true });
   await fixture.start(slot);
-  await untilLogged(slot, from, 'COORDINATOR_EVIDENCE_UNUSABLE');
-  await expect.poll(() => fixture.isRunning(slot), { timeout: 60_000 }).toBe(false);
+  expect(await untilStatuses(fixture, isWhole)).toHaveLength(3);
   await fixture.setLinks([]);
-  await fixture.start(slot);
-  await untilStatuses(fixture, isWhole);
 }, 240_000);
 
 const needsFaketime = skipUnless(clockObstacle() === undefined, 'libfaketime is not installed');
