@@ -60,6 +60,7 @@ async function deploy(rig: Rig, owner: Owner, annotations: object): Promise<stri
     `--namespace=${NAMESPACE}`,
     '--mesh',
     '--hold-secrets',
+    '--encrypt-logs',
     '--resolve-tags',
     `--config=${owner.write('witan.json', JSON.stringify({ workloads: [{ annotations }] }))}`,
     `--image-configurations=${owner.write('images.json', JSON.stringify(registry.configurations))}`,
@@ -126,6 +127,13 @@ async function play(rig: Rig, owner: Owner): Promise<void> {
       assert.deepEqual(await Promise.all(queries.map(ask)), [row, row]);
     }),
   );
+  await step("the owner read the row in PostgreSQL's log", async () => {
+    await assert.rejects(ask('SELECT note::integer FROM notes'));
+    const logs = ['logs', 'statefulset/shop-postgres', `--namespace=${NAMESPACE}`];
+    const isLogged = async (): Promise<true | undefined> =>
+      (await owner.ask(logs)).includes(row) || undefined;
+    await until('the error in the log', WAIT_MS, isLogged, 2_000);
+  });
   await step('a deleted forwarder pod was replaced', async () => {
     await owner.cluster.kubectl('delete', 'pods', '-l=app.kubernetes.io/name=witan-forwarder');
     // Its container runs for a moment longer.
