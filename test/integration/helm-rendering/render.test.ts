@@ -509,7 +509,7 @@ describe('rendering a chart', { ...needs, timeout: 300_000 }, () => {
   const helm3 = findHelm(3);
   const chart: Chart = (template) => new ChartRelease(server, helm, template);
   beforeAll(() => (server = new ApiServer()).start(), 200_000);
-  afterAll(() => server.stop(), 60_000);
+  afterAll(() => server.stop(), 300_000);
 
   describe('with Helm 4', () => {
     renderingTests(chart);
