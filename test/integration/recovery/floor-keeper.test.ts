@@ -60,12 +60,20 @@ async function startAll(): Promise<void> {
   for (const slot of slots()) await current.cluster.startSlot(slot);
 }
 
-function served(epoch: number): Promise<readonly ReplicaStatus[]> {
-  return waitForStatuses(
+/** A recovered replica serves before its journal is written, and the next recovery needs that. */
+async function served(epoch: number): Promise<readonly ReplicaStatus[]> {
+  const statuses = await waitForStatuses(
     current.cluster,
     `all slots vote in epoch ${epoch}`,
     (all) => allServe(current.cluster, all) && all.every((one) => one.epoch === epoch),
   );
+  for (const slot of slots()) {
+    await until(`the journal of ${slot}`, 90_000, async () => {
+      const log = await readFile(current.cluster.layout.log(slot), 'utf8');
+      return log.lastIndexOf('"journal opened"') > log.lastIndexOf('"listening"');
+    });
+  }
+  return statuses;
 }
 
 /** Waits until every replica is shut for this reason. */

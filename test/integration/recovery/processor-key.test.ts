@@ -47,7 +47,7 @@ function stepsOf(test: DeploymentUnderTest) {
       await until(`a wrapped seed of ${slot}`, 60_000, async () => {
         const log = await readFile(cluster().layout.log(slot), 'utf8');
         const own = log.slice(log.lastIndexOf('own evidence verified'));
-        return own.split('"seed wrapped"').length > seeds;
+        return own.split('"seed wrapped"').length > seeds && own.includes('"journal opened"');
       });
     }
     await waitUntilServing(cluster());

@@ -61,7 +61,7 @@ async function startAll(): Promise<void> {
 
 describe('a sealing provider', () => {
   it('has wrapped a key for each replica, and never seen a seed (I1)', async () => {
-    await until('all seeds wrapped', 90_000, () => logsHold('seed wrapped'));
+    await until('all seeds wrapped', 90_000, () => logsHold('"seed wrapped"'));
     expect(service.plaintexts).toHaveLength(3);
     for (const slot of slots()) {
       const data = current.cluster.layout.data(slot);
@@ -108,7 +108,7 @@ describe('a sealing provider', () => {
     const verified = await runWitan('verify', '--manifest', manifestFile, ...options);
     expect(verified.code, verified.stderr).toBe(0);
     expect(verified.stdout).toContain('provider');
-    await until('wrapped again', 90_000, () => logsHold('seed wrapped', 2));
+    await until('wrapped again', 90_000, () => logsHold('"seed wrapped"', 2));
   });
 
   it('leaves disks that newcomers of the new epoch reuse', async () => {
