@@ -131,7 +131,7 @@ async function play(rig: Rig, owner: Owner): Promise<void> {
     await assert.rejects(ask('SELECT note::integer FROM notes'));
     const logs = ['logs', 'statefulset/shop-postgres', `--namespace=${NAMESPACE}`];
     const isLogged = async (): Promise<true | undefined> =>
-      (await owner.ask(logs)).includes(row) || undefined;
+      (await owner.ask([...logs, `--key=${owner.keyFile}`])).includes(row) || undefined;
     await until('the error in the log', WAIT_MS, isLogged, 2_000);
   });
   await step('a deleted forwarder pod was replaced', async () => {
