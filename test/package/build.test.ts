@@ -16,6 +16,7 @@ import { afterAll, describe, expect, it, vi } from 'vitest';
 import { clusterId, Secret } from '@witan/core';
 import type * as FloorKeeperPackage from '@witan/floor-keeper';
 import { EtcdCluster, isEtcdInstalled } from '@witan/devcluster/servers';
+import { bundledMeasurement } from '@witan/tee-sim';
 import { skipUnless } from '@witan/testkit/needs';
 import { buildInto } from '../../scripts/build/build.ts';
 import { bundle, bundleAll } from '../../scripts/build/bundle.ts';
@@ -50,6 +51,21 @@ describe('the build', () => {
     expect(first.size).toBeGreaterThan(20);
     expect(first.get('output.schema.json')).toContain('"ClusterMembers"');
     expect(filesIn(other)).toEqual(first);
+  });
+
+  it('is measured with the Node version of the images in WITAN_IMAGES', async () => {
+    const [built, list] = [join(folder, 'one'), join(folder, 'list.json')];
+    if (!existsSync(built)) await buildInto(ROOT, built);
+    const measure = (images: string): Promise<string> => {
+      vi.stubEnv('WITAN_IMAGES', images);
+      return bundledMeasurement('coordinator', built).finally(() => vi.unstubAllEnvs());
+    };
+    writeFileSync(list, '\uFEFF{ "node": "v99.0.0" }');
+    const named = await measure(list);
+    writeFileSync(join(built, 'images.json'), '{ "node": "v99.0.0" }');
+    expect(named).toBe(await measure(''));
+    writeFileSync(list, '{');
+    await expect(measure(list)).rejects.toMatchObject({ code: 'TEESIM_PROGRAM_UNREADABLE' });
   });
 
   it('puts the same protocol of etcd into it, whichever of its files is read first', async () => {

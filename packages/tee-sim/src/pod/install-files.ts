@@ -76,7 +76,12 @@ export async function bundledMeasurement(
 
 /** The images' own Node.js; that of this process where none were made. */
 function nodeOfImages(directory: string): string | undefined {
-  const path = join(directory, 'images.json');
+  const path = process.env['WITAN_IMAGES'] || join(directory, 'images.json');
   if (!existsSync(path)) return undefined;
-  return (JSON.parse(readFileSync(path, 'utf8')) as { readonly node?: string }).node;
+  try {
+    return (JSON.parse(readFileSync(path, 'utf8').trim()) as { readonly node?: string }).node;
+  } catch (cause) {
+    const message = 'the image list is invalid; pass the images.json that npm run images wrote';
+    throw new TeeSimError('TEESIM_PROGRAM_UNREADABLE', message, { fields: { path }, cause });
+  }
 }
