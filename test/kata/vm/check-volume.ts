@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { coordinatorDemand, probePod } from '@witan/kubernetes';
+import { probePod } from '@witan/kubernetes';
 import { Kubernetes, until } from '@witan/suite';
 import { readImages } from '../../../packages/cli/src/images-file.ts';
 import { clusterOf } from '../cluster.ts';
@@ -19,7 +19,8 @@ export async function checkVolumeScenario(rig: Rig): Promise<string | void> {
   await bootClass(rig, CLASS);
   const image = (await readImages({}))?.get('initializer')?.reference ?? '';
   (await clusterOf(rig)).registry.layersOf(image);
-  const { limits } = coordinatorDemand();
+  // The pod's limits would also confine the emulator, which needs more than its guest.
+  const limits = { cpuMillis: 0, memoryBytes: 0 };
   const machine = {
     image,
     limits,
