@@ -137,10 +137,12 @@ describe('deploy', () => {
     expect(said).toMatchObject({ code: 0 });
     const output = said.stderr + said.stdout;
     expect(output.trimEnd().split('\n').length, output).toBeLessThanOrEqual(30);
+    // Signers see the changes before the manifest is active, and so before anything is applied.
+    const [before] = /^[^]*?\nGeneration \d+ is active/.exec(said.stderr) ?? [''];
     const kept =
       'former reference values still count, until --upgrade-done: workload storefront (1)';
-    expect(said.stderr).toContain(kept);
-    expect(said.stderr).toMatch(
+    expect(before).toContain(kept);
+    expect(before).toMatch(
       /added workloads\.storefront\.referenceValues.*"hostData":"[0-9a-f]{12}…/,
     );
     expect(await counted()).toEqual({ owners: ['owner', 'bob'], storefront: 2 });
