@@ -25,6 +25,8 @@ export interface CommandContext {
   readonly askSecret?: (question: string) => Promise<string>;
   /** Asks a question on the terminal; absent if there is none. */
   readonly ask?: (question: string) => Promise<string>;
+  /** The values of `--owner-key`. No other text is ever run as a signing command. */
+  readonly givenKeys?: readonly string[];
   /** Resolves `kubernetes:` endpoints to pods. */
   readonly kubernetes: KubernetesPods;
   /** The pinned cluster that the command expects, for use in error messages. */

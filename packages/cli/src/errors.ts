@@ -114,6 +114,8 @@ const USAGE_ERRORS = {
     'the cluster ID in the key file is damaged; correct the line with the ID that witan verify prints on another machine',
   CLI_KATA_UNSAFE:
     'the host could run code in this guest; change the setting on the nodes, and here with --drop-in (docs/install/reference-values.md)',
+  CLI_KEY_ONLY_SIGNS:
+    'a signing command cannot decrypt shares, logs or volumes, or authenticate a connection; use a key file for this',
   CLI_KEY_LOCKED:
     'the private key is encrypted; enter the passphrase at a terminal, or set WITAN_PASSPHRASE_FILE or WITAN_PASSPHRASE_COMMAND',
   CLI_KEY_NOT_AN_OWNER:
@@ -167,6 +169,8 @@ const USAGE_ERRORS = {
     'the cluster has not recorded a next seed yet; run witan rotate seed prepare, and wait until witan rotate status shows the commitment',
   CLI_SIGNATURE_INVALID:
     'the signature does not match the prepared bytes; sign exactly those bytes, with the command in the .txt file next to them',
+  CLI_SIGNER_FAILED:
+    'the signing command did not return a public key or a valid signature; run it yourself with the argument public-key or sign, and see docs/operate/signing-command.md',
   CLI_SIMULATED_KEYS_MISSING:
     'the simulated TEE keys of the running pods are missing; fetch them: kubectl get secret witan-simulated-tee -o json > witan-simulated-tee.json',
   CLI_SLOT_UNKNOWN: 'the cluster has no such slot; list the slots with witan cluster members',

@@ -28,7 +28,7 @@ export async function perform(
   options: RunOptions,
 ): Promise<number> {
   const { env, stderr, askSecret, ask } = options;
-  const given = parsed.opts<OutputFlags>();
+  const given = parsed.opts<OutputFlags & { readonly ownerKey?: string | string[] }>();
   const streams = streamsOf(options);
   const stdout = (text: string): void => (streams.isOutputTaken ? stderr : options.stdout)(text);
   const signal = options.signal ?? new AbortController().signal;
@@ -47,7 +47,8 @@ export async function perform(
     const users = streamUsers(fileParametersOf(parsed));
     streams.inputUser = users.input;
     streams.isOutputTaken = users.output !== undefined;
-    const context = { env, printer, signal, kubernetes, pinned, clients, ...asked };
+    const givenKeys = [given.ownerKey ?? []].flat();
+    const context = { env, printer, signal, kubernetes, pinned, clients, givenKeys, ...asked };
     const values = [...(parsed.processedArgs as unknown[]), given] as [never];
     await withStreams(
       streams,

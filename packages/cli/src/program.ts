@@ -14,6 +14,7 @@ import { EXIT, exitCodesHelp } from './exit-codes.ts';
 import { groupCommands } from './help/command-groups.ts';
 import { addFlagAliases } from './help/flag-aliases.ts';
 import { OUTPUT_FORMATS } from './output/output-formats.ts';
+import { withoutCommands } from './owner-keys/command-name.ts';
 
 /** What the parser needs. */
 export interface ProgramOptions extends Ports {
@@ -45,7 +46,8 @@ export function parse(
   options: ProgramOptions,
 ): Selection | HelmCall | number {
   let result: Selection | number = EXIT.ok;
-  const program = createProgram(options, (selection) => {
+  const stderr = (text: string): void => options.stderr(withoutCommands(text, argv));
+  const program = createProgram({ ...options, stderr }, (selection) => {
     result = selection;
   });
   const helm = program.commands.find((one) => one.name() === 'helm' && argv[0] === 'helm');

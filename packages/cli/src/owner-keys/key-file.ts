@@ -3,7 +3,9 @@ import { createPrivateKey } from 'node:crypto';
 import { Secret, utf8 } from '@witan/core';
 import { KeysError } from '@witan/keys';
 import type { CommandContext } from '../context.ts';
+import { CliError } from '../errors.ts';
 import { readText } from '../files.ts';
+import { isSigningCommand, keyName } from './command-name.ts';
 import { locked, passphraseFor } from './passphrase.ts';
 
 /** PKCS #8 (RFC 5958), and the older form of OpenSSL. */
@@ -13,13 +15,17 @@ const ENCRYPTED = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: 4,ENCRYPTED
  * Reads a key, with its passphrase where it has one. Every refusal names the file.
  *
  * @param load what makes a key of the decrypted text; it also gets the file as it is written
- * @throws CliError CLI_FILE_UNREADABLE, CLI_KEY_LOCKED; KeysError as `load`
+ * @throws CliError CLI_FILE_UNREADABLE, CLI_KEY_LOCKED, CLI_KEY_ONLY_SIGNS; KeysError as `load`
  */
 export async function readKeyFile<Key>(
   context: CommandContext,
   path: string,
   load: (pem: Secret, written: string) => Key,
 ): Promise<Key> {
+  if (isSigningCommand(path)) {
+    const fields = { expected: 'a private key file', found: keyName(path) };
+    throw new CliError('CLI_KEY_ONLY_SIGNS', { fields });
+  }
   const written = await readText(path, 'owner key');
   const pem = ENCRYPTED.test(written)
     ? await opened(context, path, written)

@@ -40,6 +40,7 @@ import { readInstalled } from './reference-values.ts';
 import { shellWord } from '../../output/shell-word.ts';
 import { connect } from '../../trust/connect.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
+import { keyName } from '../../owner-keys/command-name.ts';
 
 /** Parsed command-line options. */
 export interface ApplyOptions extends InstallOptions, Pick<ClusterOptions, 'timeout' | 'cluster'> {
@@ -216,7 +217,7 @@ async function finish(job: Job): Promise<void> {
   const given = { ...(timeout !== undefined && { timeout }), ...(ownerKey && { ownerKey }) };
   const workspace: Workspace = await openStored(steps, { ...given, needsSettings: true }, known);
   const { referenceValues, stored } = workspace;
-  const [key = ''] = stored?.keys ?? [];
+  const key = keyName(stored?.keys[0] ?? '');
   if (stored === undefined) return;
   const { clusterId, manifest, simulated } = stored.active;
   if (ownerKey === undefined) await recordCluster(key, clusterId);
@@ -227,7 +228,10 @@ async function finish(job: Job): Promise<void> {
   const report = await verifyCluster({ steps, workspace });
   context.printer.result<'Install'>(
     { ok: true, simulated, referenceValues, clusterId, context: name, ownerKey: key },
-    `${verdictOf(report)}Back up ${key}: it approves changes and decrypts its recovery share.\n` +
+    verdictOf(report) +
+      (signers[0]?.privateKey
+        ? `Back up ${key}: it approves changes and decrypts its recovery share.\n`
+        : '') +
       `Cluster ID: ${clusterId}\n` +
       'Next: witan helm upgrade --install NAME CHART, ' +
       'or witan deploy --application NAME -f FILES\n',
