@@ -37,6 +37,9 @@ const ERRORS = {
   APPROVAL_EXPIRY_TOO_FAR:
     'approval expires more than 30 days from now; choose an earlier expiry, correct the clock, or set WITAN_CLOCK_OFFSET_MINUTES',
   APPROVAL_SIGNATURE_INVALID: 'approval has an invalid signature; sign these exact bytes again',
+  APPROVAL_SCOPE_EXCEEDED:
+    'update changes more than its approvals cover; have the owners sign the whole manifest',
+  DEPLOYER_NOT_ALLOWED: 'a deploy key may not make this change; ask the owners',
   APPROVALS_TOO_FEW:
     'fewer owners approved than the active manifest requires; collect the missing approvals',
   APPROVALS_TOO_MANY: 'more approvals than the limit; send one for each owner',

@@ -26,6 +26,14 @@ export { ipAddressKey, isDnsName, isLabel, isWildcard } from './document/names.t
 export { dnsNamesOf, hasOrdinal, SINGLE_ORDINAL } from './document/instances.ts';
 export { manifestFor } from './document/excerpt.ts';
 export { REVISIONS_SINCE } from './document/applications.ts';
+export {
+  deployerOf,
+  exclusiveSecrets,
+  listedSecrets,
+  type Deployer,
+} from './document/deployers.ts';
+export { changedFields, ownerOnlyFields } from './document/release.ts';
+export { DEPLOYERS_SCOPE, jsonOf, scopePart, withScope } from './document/scopes.ts';
 export * from './document/remember.ts';
 export * from './document/revision.ts';
 export { heldName, isHeldName, isImportedName, versionsOf } from './document/secrets.ts';
@@ -62,6 +70,8 @@ export * from './approvals/manifest-change.ts';
 export * from './approvals/purge.ts';
 export * from './approvals/read-change.ts';
 export * from './approvals/rotation.ts';
+export * from './approvals/scoped.ts';
+export * from './approvals/statement.ts';
 export * from './approvals/secret-change.ts';
 export * from './approvals/slot-change.ts';
 export * from './approvals/volume-change.ts';

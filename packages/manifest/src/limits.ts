@@ -76,6 +76,10 @@ export const MESH_LIST_MAX: number = 256;
 export const MESH_ADDRESS_MAX: number = 65_535;
 /** Owners in one manifest. */
 export const OWNERS_MAX: number = 64;
+/** Applications that have deploy keys. */
+export const DEPLOYED_APPLICATIONS_MAX: number = 1024;
+/** Deploy keys of one application. */
+export const DEPLOY_KEYS_MAX: number = 8;
 /** Approvals in one request or transition. */
 export const APPROVALS_MAX: number = 64;
 /** Shortest lifetime of a workload's certificate. */

@@ -56,6 +56,8 @@ export interface RevisionList {
   readonly accepted?: readonly Sha256Hex[];
   /** All retained revisions, starting with the one that was rolled out last. */
   readonly revisions: readonly Sha256Hex[];
+  /** The revisions that owners approved, as opposed to deployers. Default: all. */
+  readonly approved?: readonly Sha256Hex[];
 }
 
 /** The contents of a manifest. */

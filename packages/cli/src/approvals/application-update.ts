@@ -78,7 +78,9 @@ export function planRetirement(
 
 function settledList({ applications }: ValidatedManifest, name: string): RevisionList | undefined {
   const list = applications.get(name);
-  return list && { current: list.current, revisions: list.revisions };
+  if (list === undefined) return undefined;
+  const { accepted: _retired, ...settled } = list;
+  return settled;
 }
 
 /** Removes an application's workloads and Services. Its data stays without `deleteData`. */

@@ -1,7 +1,7 @@
 /**
  * Owner signatures as compact JWS (RFC 7515) with detached content (appendix F):
  * `HEADER..SIGNATURE`. Both sides compute the content, the canonical bytes of the approved change,
- * so it is not sent.
+ * so it is not sent. Only a scoped approval carries it, because its transition does not imply it.
  *
  * The protected header has one canonical form and controls nothing: `alg` must match the owner's
  * key in the manifest, `kid` the owner named with the signature, and `typ` the purpose. Headers
@@ -15,6 +15,7 @@ import {
   toBase64Url,
   unixMillis,
   utf8,
+  bytesEqual,
   type Crypto,
   type Sha256Hex,
   type SignatureAlgorithm,
@@ -22,6 +23,7 @@ import {
 } from '@witan/core';
 import { APPROVAL_BYTES_MAX } from '../limits.ts';
 import type { Owner, OwnerKeyKind } from '../document/types.ts';
+import { readStatement, statementBytes, type ScopeStatement } from './statement.ts';
 
 /** Purpose of a signature (the `typ` header). */
 export type ApprovalUse = 'witan-approval+jws' | 'witan-revocation+jws';
@@ -84,19 +86,28 @@ export function detachedJws(header: ApprovalHeader, signature: Uint8Array): Uint
   return utf8(`${head}..${toBase64Url(signature)}`);
 }
 
+/** Puts the content into a detached JWS if it is a `ScopeStatement`. */
+export function withStatement(jws: Uint8Array, content: Uint8Array): Uint8Array {
+  if (readStatement(content) === undefined) return jws;
+  return utf8(asciiOf(jws).replace('..', `.${toBase64Url(content)}.`));
+}
+
 /** A parsed, unverified JWS. */
 export interface ParsedJws {
   readonly header: ApprovalHeader;
   readonly signature: Uint8Array;
+  readonly statement?: ScopeStatement;
 }
 
 /** Parses a detached JWS; undefined unless it is in this package's canonical form. */
 export function parseDetachedJws(jws: Uint8Array): ParsedJws | undefined {
-  const [head = '', between, tail = '', ...more] = asciiOf(jws).split('.');
+  const [head = '', between = '', tail = '', ...more] = asciiOf(jws).split('.');
   const header = headerOf(head);
   const signature = bytesOf(tail);
-  if (between !== '' || more.length > 0 || header === undefined) return undefined;
-  return signature === undefined || tail === '' ? undefined : { header, signature };
+  if (more.length > 0 || !header || !signature || tail === '') return undefined;
+  if (between === '') return { header, signature };
+  const statement = readStatement(bytesOf(between) ?? new Uint8Array());
+  return statement && { header, signature, statement };
 }
 
 /** Expiry of a signature; undefined if it is not a JWS. */
@@ -107,13 +118,14 @@ export function expiryOf(jws: Uint8Array): UnixMillis | undefined {
 
 /** Whether the owner's key made the signature over header and content, with its own algorithm. */
 export function isJwsValid(
-  { header, signature }: ParsedJws,
+  { header, signature, statement }: ParsedJws,
   owner: Pick<Owner, 'keyKind' | 'publicKey'>,
   content: Uint8Array,
   crypto: Crypto,
 ): boolean {
   const [name, algorithm] = ALGORITHMS[owner.keyKind];
   if (header.algorithm !== name) return false;
+  if (statement !== undefined && !bytesEqual(statementBytes(statement), content)) return false;
   const data = signingInput(header, content);
   return crypto.verify({ algorithm, publicKey: owner.publicKey, data, signature });
 }

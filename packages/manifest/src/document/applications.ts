@@ -22,7 +22,7 @@ export function* parseApplications(
 }
 
 function parseEntry(entry: JsonField): ApplicationEntry {
-  const object = entry.object(['current', 'accepted', 'revisions']);
+  const object = entry.object(['current', 'accepted', 'revisions', 'approved']);
   const revisions = readDistinct(object.required('revisions'), [1, REVISIONS_MAX], (item) => {
     if (!/^[0-9a-f]{64}$/.test(item.string())) throw item.invalid('64 lower-case hex digits');
     return sha256Hex(item.string());
@@ -37,5 +37,7 @@ function parseEntry(entry: JsonField): ApplicationEntry {
     if (item.value === current) throw item.invalid('a revision other than the current one');
     return readListed(item);
   });
-  return { current, accepted, revisions };
+  const listed = object.optional('approved');
+  const approved = listed && readDistinct(listed, [0, REVISIONS_MAX], readListed);
+  return { current, accepted, revisions, ...(approved && { approved }) };
 }

@@ -47,8 +47,8 @@ function diffApplications(
   after: ReadonlyMap<string, Entry>,
   changes: ManifestChange[],
 ): void {
-  const identity = ({ current, accepted = [], revisions }: Entry): string =>
-    identityOf([current, accepted, revisions]);
+  const identity = ({ current, accepted = [], revisions, approved }: Entry): string =>
+    identityOf([current, accepted, revisions, approved ?? revisions]);
   for (const [name, old] of before) {
     const one = { path: keyPath('applications', name), before: summaryOf(old, old) };
     const now = after.get(name);

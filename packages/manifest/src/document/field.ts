@@ -42,6 +42,7 @@ const LATER_FIELDS: readonly string[] = [
   'allowQuorumLossAtGeneration',
   'renewOnUpdate',
   'applications',
+  'deployers',
 ];
 
 function refuse(problem: JsonProblem): ManifestError {

@@ -52,6 +52,7 @@ import type {
   ValidatedManifest,
   Workload,
 } from './types.ts';
+import { parseDeployers } from './deployers.ts';
 
 /** Dependencies of the parser. */
 export interface ParseOptions {
@@ -75,6 +76,7 @@ const TOP_FIELDS = [
   'tokenIssuer',
   'renewOnUpdate',
   'applications',
+  'deployers',
 ];
 export const WORKLOAD_FIELDS: readonly string[] = [
   'referenceValues',
@@ -148,7 +150,9 @@ export function* parseManifestSlices(
   const withoutRevisions = needsFourth ? 4 : usual;
   const applications = top.optional('applications');
   const needsFifth =
-    applications !== undefined || guests.some(hasDriversPcr) || hasClientPorts(mesh);
+    (applications ?? top.optional('deployers')) !== undefined ||
+    guests.some(hasDriversPcr) ||
+    hasClientPorts(mesh);
   const stateVersion = needsFifth ? REVISIONS_SINCE : withoutRevisions;
   yield;
   const content: ManifestContent = {
@@ -158,6 +162,7 @@ export function* parseManifestSlices(
     coordinators,
     workloads,
     applications: yield* parseApplications(applications),
+    deployers: yield* parseDeployers(top.optional('deployers'), owners, crypto),
     mesh,
     tokenIssuer,
     keyBroker,
@@ -179,6 +184,7 @@ function textBesideOf(top: JsonFields): string {
     ...top.value,
     workloads: undefined,
     applications: undefined,
+    deployers: undefined,
     mesh: undefined,
     tokenIssuer: undefined,
     keyBroker: undefined,

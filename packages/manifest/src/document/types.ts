@@ -107,6 +107,16 @@ export interface ApplicationEntry {
   readonly accepted: readonly Sha256Hex[];
   /** Every revision that the Coordinators keep, newest first. */
   readonly revisions: readonly Sha256Hex[];
+  /** The revisions that owners approved, as opposed to deployers. Default: all. */
+  readonly approved?: readonly Sha256Hex[];
+}
+
+/** The keys that may release one application. See docs/security/deploy-keys.md. */
+export interface Deployers {
+  /** They have no roles. */
+  readonly keys: readonly Owner[];
+  readonly threshold: number;
+  readonly paused: boolean;
 }
 
 /** The parsed tree, with the exact bytes that it came from. No caller may change either. */
@@ -122,6 +132,8 @@ export interface ManifestContent {
   readonly workloads: ReadonlyMap<string, Workload>;
   /** By name. An application may have revisions without workloads, and the reverse. */
   readonly applications: ReadonlyMap<string, ApplicationEntry>;
+  /** By application. */
+  readonly deployers: ReadonlyMap<string, Deployers>;
   /** Undefined if the manifest has no service mesh. */
   readonly mesh: Mesh | undefined;
   /** The `iss` claim of JWT-SVIDs; undefined for none. */

@@ -15,6 +15,9 @@ import {
   type Transition,
 } from './transition.ts';
 import { GENERATION_MAX } from '../limits.ts';
+import { checkScope, digestsOf, signersLike, statementIn } from '../approvals/scoped.ts';
+import { statementBytes, type ScopeStatement } from '../approvals/statement.ts';
+import type { ValidatedManifest } from '../document/types.ts';
 
 /** A history whose links, numbers and signatures were checked. */
 export interface VerifiedHistory {
@@ -88,7 +91,7 @@ function refused(
 }
 
 /** The parts of a manifest needed to verify approvals of the next one. */
-export type Approvers = ApprovalRules;
+export type Approvers = ApprovalRules | ValidatedManifest;
 
 /**
  * Verifies approvals where possible: the first manifest against its own owners, and each later one
@@ -103,14 +106,44 @@ export function checkApprovalsOfHistory(
   manifestOf: (generation: number) => Approvers | undefined,
   crypto: Crypto,
 ): readonly Generation[] {
+  const usedBases = new Set<string>();
   return history.transitions.flatMap((transition) => {
     const { generation, clusterId, previous, manifestDigest, approvals, timeMs } = transition;
     const isFirst = generation === 1;
     const active = manifestOf(isFirst ? 1 : generation - 1);
     if (active === undefined) return [generation];
+    const statement = isFirst ? undefined : statementIn(transition);
+    if (statement !== undefined) {
+      const [next, base] = [manifestOf(generation), `${statement.scope} ${statement.base}`];
+      if (usedBases.has(base)) throw refused('HISTORY_LINK_BROKEN', generation, 'a new base', base);
+      usedBases.add(base);
+      if (next === undefined) return [generation];
+      checkScoped(transition, statement, [active, next], crypto);
+      return [];
+    }
     const subject = { clusterId, previousTransition: previous, manifestDigest };
     const check = { active, isFirst, approvals, timeMs, crypto };
     checkApprovalsAt(itemPath('transitions', generation - 1), approvalBytes(subject), check);
     return [];
   });
+}
+
+/** A reader that keeps only the update rule, such as a pod, checks that the rule has stayed. */
+function checkScoped(
+  { clusterId, epoch, generation, approvals, timeMs }: Transition,
+  statement: ScopeStatement,
+  [before, next]: readonly [Approvers, Approvers],
+  crypto: Crypto,
+): void {
+  const ruleOf = ({ owners, updateThreshold }: Approvers): string =>
+    JSON.stringify([updateThreshold, owners.map(({ fingerprint, roles }) => [fingerprint, roles])]);
+  if (ruleOf(before) !== ruleOf(next))
+    throw refused('APPROVAL_SCOPE_EXCEEDED', generation, 'the same owners', 'others');
+  if (!('bytes' in before && 'bytes' in next)) return;
+  checkScope(before, next, statement.scope, approvals);
+  const digests = digestsOf(before, next, statement.scope, crypto);
+  const content = statementBytes({ ...statement, clusterId, epoch, ...digests });
+  const active = signersLike(before, approvals[0]?.ownerFingerprint);
+  const check = { active, isFirst: false, approvals, timeMs, crypto };
+  checkApprovalsAt(itemPath('transitions', generation - 1), content, check);
 }

@@ -1,0 +1,65 @@
+/** Decides what deployers may change. Replicas, dry runs and verifiers share this. */
+import { isObject, keyPath } from '@witan/core';
+import { identityOf, type JsonValue } from './json.ts';
+import { jsonOf, membersOf } from './scopes.ts';
+import type { ApplicationEntry, ValidatedManifest, Workload } from './types.ts';
+
+/** The digest of the initdata on SEV-SNP, TDX and Azure. */
+const INITDATA_FIELDS = ['hostData', 'mrConfigId', 'initData'];
+
+/**
+ * The changed fields that need the owners. Deployers may replace the initdata digests of their
+ * application's workloads, and its revisions. Every other field, also a future one, is listed.
+ */
+export function ownerOnlyFields(
+  active: ValidatedManifest,
+  next: ValidatedManifest,
+  application: string,
+): readonly string[] {
+  const before = jsonOf(active.bytes);
+  const after = jsonOf(next.bytes);
+  const allowed = new Set<string>();
+  for (const now of next.workloads.values()) {
+    const then = active.workloads.get(now.name);
+    if (then?.application === application && platformsOf(then) === platformsOf(now))
+      allowed.add(keyPath(keyPath('workloads', now.name), 'referenceValues'));
+  }
+  if (keepsApproved(active.applications.get(application), next.applications.get(application)))
+    allowed.add(keyPath('applications', application));
+  return changedFields({ applications: {}, ...before }, { applications: {}, ...after }, allowed);
+}
+
+/** The paths at which two JSON values differ. A list counts as one field. */
+export function changedFields(
+  before: JsonValue | undefined,
+  after: JsonValue | undefined,
+  ignored: ReadonlySet<string> = new Set(),
+  path: string = '',
+): readonly string[] {
+  if (ignored.has(path)) return [];
+  if (before === undefined || after === undefined) return [path];
+  if (!isObject(before) || !isObject(after)) {
+    const isSame = JSON.stringify(before) === JSON.stringify(after);
+    return isSame || identityOf(before) === identityOf(after) ? [] : [path];
+  }
+  const [old, now] = [before, after].map((one) => new Map(Object.entries(membersOf(one))));
+  return Object.keys({ ...before, ...after }).flatMap((key) =>
+    changedFields(old?.get(key), now?.get(key), ignored, keyPath(path, key)),
+  );
+}
+
+/** The set of a workload's reference values without their initdata digests. */
+function platformsOf({ referenceTexts }: Workload): string {
+  const texts = referenceTexts.map((text) => {
+    const fields = Object.entries(JSON.parse(text) as object);
+    return JSON.stringify(fields.filter(([name]) => !INITDATA_FIELDS.includes(name)));
+  });
+  return [...new Set(texts)].toSorted().join();
+}
+
+/** Deployers can neither drop the owners' revisions nor pass off their own as such. */
+function keepsApproved(before?: ApplicationEntry, after?: ApplicationEntry): boolean {
+  const approved = (one?: ApplicationEntry): string =>
+    (one?.approved ?? one?.revisions ?? []).join();
+  return after !== undefined && approved(before) === approved(after);
+}
