@@ -1,10 +1,10 @@
-/** With `--auto-unseal`, every guest loses power, and the cluster serves again without an owner. */
+/** With `--auto-unseal`, every guest loses power, and the shop works again without an owner. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JsonObject } from '@bufbuild/protobuf';
-import { until, type Owner } from '@witan/suite';
+import { COORDINATORS, until } from '@witan/suite';
 import { AGENT, codecOf, isRefusal } from '../agent.ts';
 import { clusterOf, NATIVE_CLASS, WAIT_MS } from '../cluster.ts';
 import { installCoordinators } from '../coordinators.ts';
@@ -13,10 +13,10 @@ import type { Guest } from '../guest.ts';
 import type { Hypervisor, Interceptor } from '../hypervisor.ts';
 import { step, type Rig } from '../rig.ts';
 import type { Call, Reply } from '../ttrpc.ts';
-import { logMatching } from './shop.ts';
+import { deployShopFor, leaderOf, logMatching, order } from './shop.ts';
 
 const DEVICE = '/dev/sev-guest';
-const [COORDINATOR, APP] = ['witan-0', 'app'];
+const REPLICAS = ['witan-0', 'witan-1', 'witan-2'];
 
 /** The key depends on the guest's host data and on the request. */
 const START_DEVICE = `cd /run/witan-test; touch ${DEVICE} requests; mknod ${DEVICE}.fuse c 10 229
@@ -28,13 +28,6 @@ const inContainer = (command: string): string => `cd /run/witan-test
 for process in /proc/[0-9]*; do
   if [ -d $process/root/opt/witan ]; then data=$process/root/dev/witan-data; ${command}; break; fi
 done`;
-
-const PROGRAM = `const fs = require('node:fs');
-const { hash, randomUUID } = require('node:crypto');
-const read = (name) => fs.readFileSync('/witan/' + name, 'hex');
-const keys = hash('sha256', read('ca.pem') + read('secrets/data'));
-console.log('boot', randomUUID(), 'keys', keys, 'device', fs.existsSync('${DEVICE}'));
-setInterval(() => {}, 60_000);`;
 
 const shared = (guest: Guest, name: string): string => join(guest.directory, 'shared', name);
 
@@ -77,55 +70,22 @@ function host(rig: Rig, hypervisor: Hypervisor, pod: string, replies: Reply[]): 
   };
 }
 
-async function deploy(rig: Rig, owner: Owner): Promise<void> {
-  const { registry } = await clusterOf(rig);
-  const image = await registry.add(
-    'registry.example.com/power-cut',
-    [{ path: 'app.cjs', mode: 0o644, content: Buffer.from(PROGRAM) }],
-    { entrypoint: ['/usr/local/bin/node', '/app.cjs'], layers: registry.nodeLayers() },
+/** @returns the names of the pods, each of which has a new guest */
+async function cutPower(rig: Rig, hypervisor: Hypervisor, earlier: number): Promise<string[]> {
+  const pods = [...new Set(hypervisor.guests.slice(earlier).map(({ pod }) => pod))];
+  const lost = pods.map((pod) => hypervisor.guestOf(pod));
+  await Promise.all(
+    REPLICAS.map(async (pod) => {
+      const { guest } = hypervisor.guestOf(pod);
+      await guest.shell(inContainer('kill -STOP ${process#/proc/}; cp -aT $data disk'));
+      execFileSync('cp', ['-aT', shared(guest, 'disk'), join(rig.directory, `disk-${pod}`)]);
+    }),
   );
-  const pod = `apiVersion: v1
-kind: Pod
-metadata:
-  name: ${APP}
-  annotations: { witan.dev/logs: '*', witan.dev/secrets: data }
-spec:
-  runtimeClassName: ${NATIVE_CLASS}
-  containers:
-    - { name: ${APP}, image: '${image}' }
-`;
-  await owner.witan([
-    'generate',
-    `--file=${owner.write('app.yaml', pod)}`,
-    `--namespace=${owner.cluster.namespace}`,
-    `--owner=${owner.keyFile.replace('.key.', '.pub.')}`,
-    `--image-configurations=${owner.write('images.json', JSON.stringify(registry.configurations))}`,
-    '--kubernetes=1.34',
-    '--out=made',
-  ]);
-  await owner.ask(['set', '--manifest=made/manifest.json', `--owner-key=${owner.keyFile}`]);
-  const log = await logMatching(owner, COORDINATOR, 'coordinator', /"seed wrapped"|wrapping the/);
-  assert.doesNotMatch(log, /wrapping the seed failed/);
-  await owner.cluster.apply(owner.read('made/app.yaml'));
-}
-
-/** Waits until the application has started, other than in this boot. */
-async function started(owner: Owner, other = 'none'): Promise<{ boot: string; keys: string }> {
-  const line = new RegExp(`boot (?!${other})(\\S+) keys (\\w+) device (\\w+)|Error`);
-  const log = await logMatching(owner, APP, APP, line);
-  const [, boot = '', keys = '', hasDevice] = line.exec(log) ?? [];
-  assert.equal(hasDevice, 'false', log);
-  return { boot, keys };
-}
-
-async function cutPower(rig: Rig, hypervisor: Hypervisor): Promise<void> {
-  const { guest } = hypervisor.guestOf(COORDINATOR);
-  await guest.shell(inContainer('kill -STOP ${process#/proc/}; cp -aT $data disk'));
-  execFileSync('cp', ['-aT', shared(guest, 'disk'), join(rig.directory, `disk-${COORDINATOR}`)]);
-  await Promise.all([guest.stop(), hypervisor.guestOf(APP).guest.stop()]);
-  await until('a new guest', WAIT_MS, () =>
-    Promise.resolve(hypervisor.guestOf(COORDINATOR).guest !== guest || undefined),
+  await Promise.all(lost.map(({ guest }) => guest.stop()));
+  await until('a new guest for every pod', WAIT_MS, () =>
+    Promise.resolve(lost.every((one) => hypervisor.guestOf(one.pod) !== one) || undefined),
   );
+  return pods;
 }
 
 export async function powerCutScenario(rig: Rig): Promise<string | undefined> {
@@ -133,24 +93,29 @@ export async function powerCutScenario(rig: Rig): Promise<string | undefined> {
   compile('guest/sev-guest.c', join(rig.directory, 'sev-guest'));
   const { hypervisor } = await clusterOf(rig);
   isolateDevices();
+  const earlier = hypervisor.guests.length;
   const replies: Reply[] = [];
   hypervisor.interceptor = (pod) => host(rig, hypervisor, pod, replies);
   try {
-    const owner = await installCoordinators(rig, 'power-cut', 1, 'snp', [
+    const owner = await installCoordinators(rig, 'power-cut', REPLICAS.length, 'snp', [
       '--auto-unseal',
       '--allow-host-readable-login',
     ]);
-    await step('the Coordinator wrapped the seed', () => deploy(rig, owner));
-    const before = await step('a pod started, without the device', () => started(owner));
-    await step('every guest lost power', () => cutPower(rig, hypervisor));
-    await step('the pod started again, with the same CA and secret', async () => {
-      await logMatching(owner, COORDINATOR, 'coordinator', /"key":"provider"/);
-      assert.equal((await started(owner, before.boot)).keys, before.keys);
+    await deployShopFor(rig, owner, NATIVE_CLASS);
+    owner.write('root.pem', await owner.ask(['root-ca']));
+    const before = await step('an order crossed the mesh', () => order(owner));
+    for (const pod of REPLICAS) await logMatching(owner, pod, 'coordinator', /"seed wrapped"/);
+    const { epoch } = await leaderOf(owner);
+    const pods = await step('every guest lost power', () => cutPower(rig, hypervisor, earlier));
+    await step('the shop took an order again, with the same CA and secrets', async () => {
+      assert.equal(await order(owner), before);
     });
-    const requests = (pod: string): string =>
-      readFileSync(shared(hypervisor.guestOf(pod).guest, 'requests'), 'utf8');
-    assert.match(requests(COORDINATOR), /^020000000000000029/);
-    assert.equal(requests(APP), '');
+    await owner.cluster.ready(COORDINATORS, REPLICAS.length, WAIT_MS);
+    assert.ok((await leaderOf(owner)).epoch > epoch, 'the cluster has recovered from its disks');
+    for (const pod of pods) {
+      const requests = readFileSync(shared(hypervisor.guestOf(pod).guest, 'requests'), 'utf8');
+      assert.match(requests, REPLICAS.includes(pod) ? /^020000000000000029/ : /^$/, pod);
+    }
     assert.ok(replies.length > 0 && replies.every(isRefusal), 'the policies refuse other mounts');
     await owner.cluster.remove(false);
     return undefined;

@@ -1,7 +1,7 @@
 /** All programs of the example shop. This file runs in the images that the test builds. */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer as createHttpServer, type IncomingMessage } from 'node:http';
 import { createServer, get } from 'node:https';
 import { text } from 'node:stream/consumers';
@@ -32,6 +32,7 @@ async function call(url: string): Promise<string> {
   return await text(response);
 }
 
+if (existsSync('/dev/sev-guest')) throw new Error("a workload can reach the processor's key");
 process.on('SIGTERM', () => process.exit(0));
 const [command = ''] = process.argv.slice(2);
 if (command === 'migrate') {
