@@ -4,13 +4,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ATTACKS, playAttack } from './attacks.ts';
 import { CustodyFixture } from './fixture.ts';
+import { processorKey } from './provider.ts';
 import { parseCommandLine } from '../support/command-line.ts';
 
 const NAMES = Object.keys(ATTACKS);
-const USAGE = `Usage: npm run drill -- custody [--only NAME,…] [--keep] [--json]
+const USAGE = `Usage: npm run drill -- custody [--only NAME,…] [--auto-unseal] [--keep] [--json]
 
 A host with its own cluster, a retired build and old disks tries to get the owners' seed or share
 into a process that must not have it. --keep leaves the logs and disks in a temporary directory.
+--auto-unseal uses the processor's key instead of Vault, and leaves out late-provider.
 
 Attacks:
 ${NAMES.map((name) => `  ${name}`).join('\n')}
@@ -22,6 +24,7 @@ Example: npm run -s drill -- custody --only old-disk
 
 const OPTIONS = {
   only: { type: 'string' },
+  'auto-unseal': { type: 'boolean', default: false },
   keep: { type: 'boolean' },
   json: { type: 'boolean' },
   help: { type: 'boolean' },
@@ -30,8 +33,9 @@ const OPTIONS = {
 async function playAll(
   directory: string,
   names: readonly string[],
+  autoUnseal: boolean,
 ): Promise<readonly { readonly attack: string; readonly failures: readonly string[] }[]> {
-  const fixture = await CustodyFixture.open(directory);
+  const fixture = await CustodyFixture.open(directory, autoUnseal ? processorKey() : undefined);
   const attacks = [];
   for (const attack of names) {
     const failures = await playAttack(fixture, attack).catch((error: unknown) => [
@@ -52,14 +56,15 @@ async function main(): Promise<number> {
     console.log(USAGE);
     return 0;
   }
-  const names = [...new Set(values.only?.split(',') ?? NAMES)];
-  if (!names.every((name) => NAMES.includes(name))) {
+  const known = NAMES.filter((name) => !values['auto-unseal'] || name !== 'late-provider');
+  const names = [...new Set(values.only?.split(',') ?? known)];
+  if (!names.every((name) => known.includes(name))) {
     console.error(`--only takes names of attacks\n\n${USAGE}`);
     return 2;
   }
   const directory = await mkdtemp(join(tmpdir(), 'witan-drill-'));
   try {
-    const attacks = await playAll(directory, names);
+    const attacks = await playAll(directory, names, values['auto-unseal']);
     const failed = attacks.filter(({ failures }) => failures.length > 0).length;
     const json = JSON.stringify({ ok: failed === 0, simulated: true, attacks });
     console.log(values.json === true ? json : `${names.length - failed} passed, ${failed} failed`);

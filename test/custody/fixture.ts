@@ -79,9 +79,9 @@ export class CustodyFixture {
     this.deployment = deployment;
   }
 
-  /** Plays the owners' history in an empty directory. */
-  static async open(directory: string): Promise<CustodyFixture> {
-    const provider = await startGatedProvider(join(directory, 'token'));
+  /** Plays the owners' history in an empty directory. The default provider is Vault's. */
+  static async open(directory: string, given?: GatedProvider): Promise<CustodyFixture> {
+    const provider = given ?? (await startGatedProvider(join(directory, 'token')));
     const settings = { sealing: provider.settings, coordinator: WATCHED, relays: true };
     let fixture: CustodyFixture | undefined;
     try {
@@ -112,7 +112,7 @@ export class CustodyFixture {
     const { guestId } = await cluster.launchReplica({
       program: WATCHED,
       initdata: await this.#initdataOf(build),
-      chip: `chip-host-${slot}`,
+      chip: this.provider.isOpen() ? `chip-witan-${slot}` : `chip-host-${slot}`,
       slot: `witan-${slot}`,
       listen: address,
       peers: addresses.map((one, at) => `witan-${at}=${one}`).join(),
@@ -147,7 +147,7 @@ export class CustodyFixture {
     await witan(['set', '--manifest', manifest, '--owner-key', key, ...options]);
     for (const member of members) {
       member.isStrangers = true;
-      await logged(member, 'seed wrapped');
+      await logged(member, '"seed wrapped"');
     }
     await this.#watchSecrets('stranger', addresses, key);
     return members;
@@ -191,7 +191,7 @@ export class CustodyFixture {
       name: slot,
       log: () => readFile(cluster.layout.log(slot), 'utf8'),
     }));
-    for (const slot of slots) await logged(slot, 'seed wrapped');
+    for (const slot of slots) await logged(slot, '"seed wrapped"');
     await set(await this.#manifestOf(['current', 'retired']));
     for (const slot of slots) await logged(slot, '"generation":2');
     await witan(['share', 'get', '--owner', 'alice', '--out', this.#directory, ...options]);

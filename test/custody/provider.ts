@@ -8,6 +8,7 @@ import { joinSockets } from '@witan/devcluster';
 export interface GatedProvider {
   /** For the Coordinators' measured configuration. */
   readonly settings: object;
+  readonly isOpen: () => boolean;
   /** How many connections wait at the gate. */
   readonly waiting: () => number;
   /** Connections that wait go on when the gate opens. */
@@ -41,6 +42,7 @@ export async function startGatedProvider(tokenFile: string): Promise<GatedProvid
   const where = { address: url.origin, certificateAuthorities };
   return {
     settings: { provider: 'vault-transit', ...where, key: 'witan', tokenFile },
+    isOpen: () => state === 'open',
     waiting: () => waiting.length,
     setGate,
     close: async () => {
@@ -49,5 +51,17 @@ export async function startGatedProvider(tokenFile: string): Promise<GatedProvid
       gate.close();
       await service.close();
     },
+  };
+}
+
+/** The processor's key has no requests to delay. The host withholds it by choosing another chip. */
+export function processorKey(): GatedProvider {
+  let isOpen = true;
+  return {
+    settings: { provider: 'snp-derived-key' },
+    isOpen: () => isOpen,
+    waiting: () => 0,
+    setGate: (state) => void (isOpen = state === 'open'),
+    close: () => Promise.resolve(),
   };
 }
