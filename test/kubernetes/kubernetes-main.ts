@@ -23,8 +23,8 @@ const USAGE = `Usage: npm run test:kubernetes -- [options]
                          "kind load image-archive {}"; omit it if they are already loaded
   --stop-node COMMAND    switches the node {} off, for example "docker stop {}"
   --start-node COMMAND   switches it on again; without both the step \`node\` is skipped
-  --release DIR          the dist directory of release 347d056 after npm run images; without it
-                         the step \`release\` is skipped
+  --release DIR          the dist directory of an earlier release after npm run images; without
+                         it the step \`release\` is skipped
   --leaders N            number of leader failures in the steps leaders and node (default 3)
   --only STEP,...        only these steps, after install: ${Object.keys(STEPS).join(', ')}
   --faults FAULT,...     only these faults in the step doctor: ${Object.keys(FAULTS).join(', ')}

@@ -89,12 +89,15 @@ export async function upgradeFromRelease(fixture: KubernetesFixture, dist: strin
       await owner.cluster.apply((await install(owner, '--storage', '3Gi')).stdout);
       await expectCode(owner, 0, deploy);
       const { root, secret } = await own.told('server');
+      const podsPinBuilds = /\b0\.1\.0\b/.test(await owner.witan(['--version']));
 
       owner.dist = current;
-      assert.match(await expectCode(owner, WAITING, ['upgrade']), /accept only the builds/);
-      await expectCode(owner, 0, deploy);
-      await owner.cluster.ready(COORDINATORS.replace('=', '!='), 2);
-      await expectCode(owner, 0, [...deploy, '--upgrade-done']);
+      if (podsPinBuilds) {
+        assert.match(await expectCode(owner, WAITING, ['upgrade']), /accept only the builds/);
+        await expectCode(owner, 0, deploy);
+        await owner.cluster.ready(COORDINATORS.replace('=', '!='), 2);
+        await expectCode(owner, 0, [...deploy, '--upgrade-done']);
+      }
       const pods = await applicationPods(owner);
       await expectCode(owner, 0, ['upgrade']);
       await demandEpoch(own, 1);
