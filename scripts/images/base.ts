@@ -16,6 +16,9 @@ export const USER_ID: number = 65532;
 /** The user's home; only the image of the command line has it. */
 export const USER_HOME: string = 'var/lib/witan';
 
+/** Where a checkout keeps downloaded packages and compressed layers. */
+export const BUILD_CACHE: string = 'node_modules/.cache/witan-images';
+
 const PASSWD = `witan:x:${USER_ID}:${USER_ID}:Witan:/${USER_HOME}:/sbin/nologin\n`;
 
 /** Files of the layers that images share. */

@@ -168,6 +168,8 @@ function unavailable(what: string, found: string): ImageProblem {
     what,
     found,
     expected: 'the packages of base-lock.json, fetched by apt on a Debian machine',
-    next: `\`apt-get update\` as root; if Debian has replaced a version, ${RENEW}`,
+    next:
+      '`apt-get update` as root; if Debian has replaced a version, pass the debian directory of ' +
+      `the release with --packages, or for new digests, ${RENEW}`,
   });
 }

@@ -1,22 +1,22 @@
 /**
  * `npm run images`: builds the programs and makes the container images, without a container engine.
- * `--renew-lock` looks up Node and Debian's packages anew instead. See
- * docs/development/build-images.md.
+ * `--packages` names a directory with the pinned Debian packages, and `--renew-lock` pins the
+ * current ones instead of building. See docs/development/build-images.md.
  */
 import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
-import { readBase, renewBaseLock } from './base.ts';
+import { join, resolve } from 'node:path';
+import { BUILD_CACHE, readBase, renewBaseLock } from './base.ts';
 import { makeImages } from './images.ts';
 import { layerCache } from './layer.ts';
 import { ImageProblem } from './problem.ts';
 
 const root = join(import.meta.dirname, '../..');
-const cache = join(root, 'node_modules/.cache/witan-images');
-const USAGE = 'usage: npm run images [-- --renew-lock]';
+const cache = join(root, BUILD_CACHE);
+const USAGE = 'usage: npm run images [-- --renew-lock | --packages DIR]';
 
 async function main(argv: readonly string[]): Promise<number> {
-  const [option, ...more] = argv;
-  if (more.length > 0 || (option !== undefined && option !== '--renew-lock')) {
+  const [option, packages = join(cache, 'debian')] = argv;
+  if (argv.length > 0 && option !== ['--renew-lock', '--packages'][argv.length - 1]) {
     console.error(USAGE);
     return 2;
   }
@@ -33,7 +33,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const { status } = spawnSync(process.execPath, [build], { stdio: 'inherit' });
   if (status !== 0) return 1;
   const dist = join(root, 'dist');
-  const base = await readBase(root, join(cache, 'debian'));
+  const base = await readBase(root, resolve(packages));
   const layers = layerCache(join(cache, 'layers'));
   const made = await makeImages({ root, dist, base, layers });
   for (const { name, digest, bytes } of made) {

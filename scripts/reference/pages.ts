@@ -7,13 +7,19 @@ import type { Finding } from '../gates/gate.ts';
 import { RESULT_SCHEMA, RESULT_TYPES, resultTypes } from './result-types.ts';
 import { coverageFindings, SETTING_KINDS, settingsPage } from './settings.ts';
 import { telemetryPage } from './telemetry.ts';
+import { outdatedVersions } from './version.ts';
+
+/** A child process, so that the other gates do not pay for loading the programs. */
+function outputOf(main: string): string {
+  return execFileSync(process.execPath, [join(import.meta.dirname, main)], { encoding: 'utf8' });
+}
 
 /** The text of each page, by its path. */
 export function referencePages(root: string): ReadonlyMap<string, string> {
-  // A child process, so that the other gates do not pay for loading the programs.
-  const main = join(import.meta.dirname, 'cli-main.ts');
   const pages = new Map([
-    ['docs/reference/cli.md', execFileSync(process.execPath, [main], { encoding: 'utf8' })],
+    ['docs/reference/cli.md', outputOf('cli-main.ts')],
+    ['docs/reference/sdk.md', outputOf('sdk-main.ts')],
+    ...outdatedVersions(root),
     ['docs/reference/telemetry.md', telemetryPage()],
     ...SETTING_KINDS.map((kind) => [kind.page, settingsPage(root, kind)] as const),
   ]);

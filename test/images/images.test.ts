@@ -2,6 +2,7 @@ import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { imageReaderFrom } from '@witan/oci';
 import { expect, test } from 'vitest';
+import { VERSION } from '../../packages/cli/src/version.ts';
 import { ownImage } from '../../packages/kubernetes/src/policy/own-images.ts';
 import { PROGRAM_ENTRIES } from '../../scripts/build/entries.ts';
 import { makeImages, type ImageList } from '../../scripts/images/images.ts';
@@ -92,8 +93,8 @@ test('every image is named by tag and by digest, for containerd and for skopeo',
   expect(Object.keys(images).toSorted()).toEqual(KEYS);
   const index = await readJson<{ manifests: Descriptor[] }>(directory.path, 'images/index.json');
   const expected = Object.values(images).flatMap(({ name, digest }) => [
-    `${digest} ${name}:0.4.0`,
-    `${digest} ${name}:0.4.0-${digest.slice(7, 19)}`,
+    `${digest} ${name}:${VERSION}`,
+    `${digest} ${name}:${VERSION}-${digest.slice(7, 19)}`,
     `${digest} ${name}@${digest}`,
   ]);
   for (const key of ['io.containerd.image.name', 'org.opencontainers.image.ref.name']) {

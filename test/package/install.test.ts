@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { VERSION } from '../../packages/cli/src/version.ts';
 import { commitOf } from '../../packages/devcluster/src/commit.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -52,7 +53,7 @@ beforeAll(() => {
   mkdirSync(user);
   writeFileSync(join(user, 'package.json'), '{"type":"module"}');
   const options = ['--offline', '--no-audit', '--no-fund', '--loglevel=error'];
-  succeed('npm', ['install', ...options, join(folder, 'witan-0.4.0.tgz')]);
+  succeed('npm', ['install', ...options, join(folder, `witan-${VERSION}.tgz`)]);
 });
 afterAll(() => {
   if (kept !== undefined) run(WITAN, ['dev', 'down', '--directory', kept]);

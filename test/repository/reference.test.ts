@@ -35,6 +35,9 @@ describe('the generated reference pages', () => {
     for (const heading of ['### witan cluster can-stop', '## witan quickstart']) {
       expect(cli).toContain(`\n${heading}\n`);
     }
+    const sdk = readFileSync(join(root, 'docs/reference/sdk.md'), 'utf8');
+    expect(sdk).toMatch(/### createClient\n\n\w[^#]+function createClient\(/);
+    expect(sdk).toMatch(/### Client\n[^#]+ getDeployment\(\)[^#]+\n\}\n```/);
     writeFileSync(join(root, 'docs/reference/cli.md'), cli.replace('--strict', '--lenient'));
     writeFileSync(join(root, 'docs/reference/annotations.md'), '# Annotations\n');
     const files = referenceFindings(root).map((finding) => finding.file);

@@ -1,2 +1,2 @@
-/** The program's version; a test compares it with package.json. */
+/** The program's version. `npm run generate` copies it from the root package.json. */
 export const VERSION = '0.4.0';

@@ -9,7 +9,7 @@ Compiles raft-ts to JavaScript with type declarations and packs it as a tarball 
 newer can install: it has no dependency and needs no loader. Prints the path of the tarball.
 
 Example: npx node packages/raft-ts/testing/pack-main.ts --out /tmp
-         npm install /tmp/raft-ts-0.4.0.tgz`;
+         npm install /tmp/raft-ts-VERSION.tgz`;
 
 const { values } = parseArgs({
   options: {
