@@ -1,5 +1,6 @@
 /** Prints docs/reference/cli.md: the `--help` text of every command of the shipped programs. */
 import { COMMAND_GROUPS } from '../../packages/cli/src/help/command-groups.ts';
+import { showAllFlags } from '../../packages/cli/src/help/flag-groups.ts';
 import { exitCodesHelp } from '../../packages/cli/src/exit-codes.ts';
 import { createProgram } from '../../packages/cli/src/program.ts';
 import { COORDINATOR_USAGE } from '../../packages/coordinator/src/config.ts';
@@ -35,7 +36,7 @@ function sections(command: Command, path: readonly string[]): readonly string[] 
     getOutHelpWidth: () => HELP_COLUMNS,
     getOutHasColors: () => false,
   });
-  command.outputHelp();
+  showAllFlags(command).outputHelp();
   return [
     `${'#'.repeat(path.length)} ${path.join(' ')}`,
     fenced(help.replace(/^Exit codes:\n(?: .*\n)+/m, (list) => `Exit codes: ${codesIn(list)}\n`)),
@@ -56,7 +57,7 @@ function page(program: Command): string {
   return [
     '# Command-line reference',
     '<!-- Generated from the help texts by npm run generate. Do not edit. -->',
-    'This page has the `--help` text of `witan`, [`witan-coordinator`](#witan-coordinator) and\n' +
+    'This page has the full help of `witan`, [`witan-coordinator`](#witan-coordinator) and\n' +
       '[`witan-initializer`](#witan-initializer). See also the ' +
       '[environment variables](environment.md).',
     ['| Task | Command | Description |', '| --- | --- | --- |', ...rows].join('\n'),

@@ -204,7 +204,7 @@ describe('the messages in the source', () => {
   it('name only options that generate has', async () => {
     let help = '';
     const stdout = (text: string): void => void (help += text);
-    await run({ argv: ['generate', '--help'], env: {}, stdout, stderr: stdout });
+    await run({ argv: ['generate', '--help-all'], env: {}, stdout, stderr: stdout });
     const pattern = /\bgenerate(?: again)?(?: with)?((?: --[a-z-]+(?: [A-Z]+)?)+)/g;
     const named = all
       .flatMap((text) => [...text.matchAll(pattern)])

@@ -13,6 +13,7 @@ import { versionLine } from './commands/version/command.ts';
 import { EXIT, exitCodesHelp } from './exit-codes.ts';
 import { groupCommands } from './help/command-groups.ts';
 import { addFlagAliases } from './help/flag-aliases.ts';
+import { groupFlags } from './help/flag-groups.ts';
 import { OUTPUT_FORMATS } from './output/output-formats.ts';
 import { withoutCommands } from './owner-keys/command-name.ts';
 
@@ -98,6 +99,7 @@ function addCommand(parent: Command, words: readonly string[], details: Definiti
   const { isDefault = false, isHidden: hidden = false, allowsExcessArguments } = details;
   const command = parent.command(words.join(' '), { isDefault, hidden }).description(description);
   for (const option of optionsOf({ ...flags, ...(!hidden && OUTPUT) })) command.addOption(option);
+  groupFlags(command, example);
   if (passThrough) command.usage(`[options] ${passThrough}`).allowUnknownOption();
   if (passThrough || allowsExcessArguments) command.allowExcessArguments();
   if (notes) command.addHelpText('after', notes);

@@ -2,6 +2,7 @@
 import type { Clock } from '@witan/core';
 import { Option, type Command } from 'commander';
 import type { CommandContext } from '../context.ts';
+import { durationParserOf } from '../duration-syntax.ts';
 import type { ExitCode } from '../exit-codes.ts';
 import type { SimulatedTee } from '../simulated-tee.ts';
 import type { ProviderOf } from './evidence/collect.ts';
@@ -107,6 +108,8 @@ export function optionsOf(flags: Flags): readonly Option[] {
     const flag = typeof given === 'string' ? { help: given } : given;
     const option = new Option(syntax, flag.help).default(flag.default);
     if (flag.choices) option.choices(flag.choices);
+    const parseDuration = durationParserOf(syntax);
+    if (parseDuration) option.argParser(parseDuration);
     if (flag.isRepeatable) option.argParser(collect);
     return option.makeOptionMandatory(flag.isRequired === true);
   });

@@ -47,7 +47,7 @@ export const CLUSTER: Flags = {
   ...CONFIG_DIR,
   '--endorsements <dir>': 'cache of AMD and Intel certificates (default: $WITAN_ENDORSEMENTS)',
   '--cluster <id>': 'use only this cluster; "new" accepts one not seen before',
-  '--timeout <seconds>': { help: 'timeout in seconds', default: '30' },
+  '--timeout <seconds>': { help: 'timeout, in seconds or as a duration such as 5m', default: '30' },
 };
 
 /** For changes other than of the manifest, which owners approve. */

@@ -169,8 +169,9 @@ describe('deploy', () => {
 
   it('takes every option of generate', async () => {
     const optionsOf = async (command: string): Promise<readonly string[]> =>
-      (await test.desk.witan([command, '--help'])).stdout.match(/(?<=^ {2}(-\w, )?)--[\w-]+/gm) ??
-      [];
+      (await test.desk.witan([command, '--help-all'])).stdout.match(
+        /(?<=^ {2}(-\w, )?)--[\w-]+/gm,
+      ) ?? [];
     const onlyForFiles = ['--check', '--manifest-dir'];
     const wanted = (await optionsOf('generate')).filter((one) => !onlyForFiles.includes(one));
     expect(wanted).toEqual(expect.arrayContaining(['--no-policy', '--strict', '--file']));
