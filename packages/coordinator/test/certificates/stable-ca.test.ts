@@ -213,9 +213,3 @@ it('gives up a former CA with pruned records when owners retire it', async () =>
   pki.nowMs += 30 * DAY_MS;
   expect(pki.verdicts(web)).toEqual(['revoked']);
 });
-
-it('refuses an application that fills the CRL with displaced holders of volumes', async () => {
-  const pki = await founded(BOTH, { revoked: 32 });
-  vi.spyOn(pki.machine.volumes, 'certificateOf').mockReturnValue({ revokedAtMs: 1 } as never);
-  expect([await pki.flood('db', 50), await pki.flood('web', 1)]).toEqual([32, 1]);
-});

@@ -1,11 +1,16 @@
 /** A leader's state with the certificates and CRLs that it hands out. */
 import { generateKeyPairSync, hash, verify, X509Certificate } from 'node:crypto';
 import { parseCrl } from '@witan/attestation';
-import { Secret } from '@witan/core';
-import { nodeCrypto, spkiOf } from '@witan/keys';
+import { Secret, sha256Hex, type Sha256Hex } from '@witan/core';
+import { createVolumeKey, nodeCrypto, spkiOf } from '@witan/keys';
 import { rotationOfText, type RotationStep, type Workload } from '@witan/manifest';
 import type { Cluster } from '@witan/replica';
-import { CERTIFICATES_SINCE, StateMachine, type CommandResult } from '@witan/state-machine';
+import {
+  CERTIFICATES_SINCE,
+  StateMachine,
+  type CommandResult,
+  type VolumeStep,
+} from '@witan/state-machine';
 import { ClusterRevocations } from '../../src/services/trust/revocations.ts';
 import { Signing } from '../../src/services/trust/signing.ts';
 import { TrustWatch } from '../../src/services/trust/trust-watch.ts';
@@ -35,6 +40,7 @@ export class Pki extends LeaderState {
   };
   /** A replica that started from a snapshot, and applies the same commands. */
   follower: StateMachine | undefined;
+  readonly #volumes = new Map<string, ReturnType<typeof createVolumeKey> & { counter: number }>();
 
   addFollower(): void {
     this.follower = StateMachine.decodeSnapshot(this.machine.encodeSnapshot(), this.options);
@@ -58,9 +64,9 @@ export class Pki extends LeaderState {
   }
 
   /** Issues a certificate to the workload's only key. */
-  async certify(workload: string, ordinal?: number): Promise<Chain> {
+  async certify(workload: string, ordinal?: number, tokenSha256?: Sha256Hex): Promise<Chain> {
     this.spkiSha256 = hash('sha256', workload);
-    const instance = ordinal === undefined ? undefined : { ordinal, tokenSha256: undefined };
+    const instance = ordinal === undefined ? undefined : { ordinal, tokenSha256 };
     const result = await this.issue(workload, this.newKey(), instance);
     if (result.kind !== 'issued') throw new Error(result.kind);
     const entry = this.machine.manifest?.workloads.get(workload) as Workload;
@@ -68,6 +74,26 @@ export class Pki extends LeaderState {
     const given = handOut(this.context, this.cluster, entry, result.record, recipient);
     const leaf = new X509Certificate(given.certificate ?? '');
     return { leaf, meshCa: new X509Certificate(given.meshCaCertificate ?? '') };
+  }
+
+  /** Makes a new pod the holder of the workload's volume `data`. @returns its token */
+  async displace(workload: string): Promise<Sha256Hex> {
+    const [name, { generation }] = [{ workload, volume: 'data', ordinal: 0 }, this.machine];
+    const use = (request: VolumeStep): Promise<void> =>
+      this.must('volume-used', this.run({ kind: 'use-volume', name, generation, request }));
+    const { id, key, counter } = this.#volumes.get(workload) ?? {
+      ...createVolumeKey(),
+      counter: 0,
+    };
+    this.#volumes.set(workload, { id, key, counter: counter + 1 });
+    if (counter === 0) {
+      await use({ kind: 'create', id, key });
+      await use({ kind: 'ready', id, sizeBytes: 1 });
+    }
+    const tokenSha256 = sha256Hex(hash('sha256', `${workload} ${counter}`));
+    await use({ kind: 'open', id, counter, tokenSha256, sizeBytes: 1, key: undefined });
+    await use({ kind: 'confirm', counter: counter + 1, tokenSha256 });
+    return tokenSha256;
   }
 
   /** Records certificates until one is refused. @returns their number */
