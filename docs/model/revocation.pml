@@ -7,6 +7,7 @@
  *
  * -DMARK=0: a restore does not mark the active CA. -DMARK_NEXT=0: nor the prepared one.
  * -DREPLACE=0: an update keeps a marked CA. -DDISTRUST=0: a marked CA keeps its CRL.
+ * -DMARK_FORMER=0: a restore does not mark former CAs.
  * -DBACKUPS=2: owners can return to a history that they gave up.
  */
 #ifndef MARK
@@ -14,6 +15,9 @@
 #endif
 #ifndef MARK_NEXT
 #define MARK_NEXT 1
+#endif
+#ifndef MARK_FORMER
+#define MARK_FORMER 1
 #endif
 #ifndef REPLACE
 #define REPLACE 1
@@ -24,7 +28,9 @@
 #ifndef BACKUPS
 #define BACKUPS 1
 #endif
+#ifndef CAS
 #define CAS 4
+#endif
 #define CERTIFICATES 2
 
 /* Each field is a set of bits. */
@@ -65,7 +71,8 @@ inline revoke() {
 
 inline restore(from) {
   clone(live, from);
-  live.incomplete = live.incomplete | (MARK -> live.current : 0) | (MARK_NEXT -> live.prepared : 0)
+  live.incomplete = live.incomplete | (MARK -> live.current : 0) | (MARK_NEXT -> live.prepared : 0);
+  live.incomplete = live.incomplete | (MARK_FORMER -> live.known & ~live.current : 0)
 }
 
 init {

@@ -141,7 +141,7 @@ run nonce-without-channel 'ends_at_prover' -DCHANNEL=0
 run old-hardware-report 'opened_at' -DREPORT=0
 run strangers-fill-the-batch 'waiting' -DSHARE=0
 
-# A stable mesh CA whose records a restore has lost. The last run shows a known limit.
+# A stable mesh CA whose records a restore has lost.
 model=revocation.pml
 search=
 run revocation none
@@ -149,8 +149,9 @@ run loss-not-marked 'live.revoked' -DMARK=0
 run prepared-ca-not-marked 'live.revoked' -DMARK_NEXT=0
 run marked-ca-keeps-crl 'live.revoked' -DDISTRUST=0
 run marked-ca-stays 'live.current' -DREPLACE=0
+run two-backups none -DBACKUPS=2 -DCAS=3
 search=-DBFS
-run restore-undone 'live.revoked' -DBACKUPS=2
+run former-ca-not-marked 'live.revoked' -DBACKUPS=2 -DCAS=3 -DMARK_FORMER=0
 
 # A checkpoint before a gap in the history. The last run shows a known limit.
 model=checkpoints.pml

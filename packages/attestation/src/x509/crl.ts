@@ -9,7 +9,7 @@ import { DER_TAG, DerReader, contextTag, readWhole } from '../der/reader.ts';
 import { readSmallInteger, readTime, readUnsignedHex } from '../der/values.ts';
 import { readName, type DistinguishedName } from './name.ts';
 import { readSignature, rethrowAs, type SignedObject } from './certificate.ts';
-import { readExtensions, unknownCritical } from './extension.ts';
+import { EXTENSION_OID, readExtensions, unknownCritical } from './extension.ts';
 
 /**
  * A CRL with unparsed entries. There may be many, so they are parsed only after the signature is
@@ -19,6 +19,8 @@ export interface CrlHead extends SignedObject {
   readonly issuer: DistinguishedName;
   readonly thisUpdate: UnixMillis;
   readonly nextUpdate: UnixMillis;
+  /** From `expiredCertsOnCRL`: revoked certificates that expire earlier may be missing. */
+  readonly completeFrom?: UnixMillis;
   /** Concatenated DER of the entries; empty if nothing is revoked. */
   readonly entries: Uint8Array;
 }
@@ -92,10 +94,10 @@ function readCrl(outer: DerReader): CrlHead {
   // RFC 5280 section 5.1.2.5 requires nextUpdate; without it a CRL would never expire.
   const nextUpdate = readTime(tbs);
   const entries = tbs.optional(DER_TAG.sequence)?.content ?? new Uint8Array();
-  readListExtensions(tbs.optionalInside(contextTag(0)));
+  const scope = readListExtensions(tbs.optionalInside(contextTag(0)));
   tbs.end();
   const signed = readSignature(outer, tbsValue.raw, algorithm);
-  return { ...signed, issuer, thisUpdate, nextUpdate, entries };
+  return { ...signed, ...scope, issuer, thisUpdate, nextUpdate, entries };
 }
 
 function readEntry(entry: DerReader): string {
@@ -107,11 +109,14 @@ function readEntry(entry: DerReader): string {
   return serial;
 }
 
-function readListExtensions(reader: DerReader | undefined): void {
-  if (reader === undefined) return;
-  const oid = unknownCritical(readExtensions(reader), []);
+function readListExtensions(reader: DerReader | undefined): Pick<CrlHead, 'completeFrom'> {
+  if (reader === undefined) return {};
+  const extensions = readExtensions(reader);
+  const oid = unknownCritical(extensions, []);
   reader.end();
   if (oid !== undefined) {
     throw new AttestationError('DER_MALFORMED', { what: 'critical extension of the list', oid });
   }
+  const expired = extensions.get(EXTENSION_OID.expiredCertsOnCrl);
+  return expired === undefined ? {} : { completeFrom: readWhole(expired.value, readTime) };
 }

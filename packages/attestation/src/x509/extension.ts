@@ -16,6 +16,7 @@ export const EXTENSION_OID = {
   crlDistributionPoints: '2.5.29.31',
   authorityKeyIdentifier: '2.5.29.35',
   extendedKeyUsage: '2.5.29.37',
+  expiredCertsOnCrl: '2.5.29.60',
 } as const;
 
 /** One extension; `value` is the content of its OCTET STRING. */

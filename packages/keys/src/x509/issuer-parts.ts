@@ -15,6 +15,7 @@ const SUBJECT_KEY_ID = 14;
 const ALTERNATIVE_NAMES = 17;
 const CRL_NUMBER = 20;
 const AUTHORITY_KEY_ID = 35;
+const EXPIRED_CERTS_ON_CRL = 60;
 
 /** Key identifiers of subject and issuer. */
 export function keyIdentifiers(subjectKeyId: Uint8Array, issuerKeyId: Uint8Array): readonly Der[] {
@@ -30,6 +31,12 @@ export function authorityKeyId(issuerKeyId: Uint8Array): Der {
 /** @param number a whole number from 0 */
 export function crlNumber(number: number): Der {
   return extension(CRL_NUMBER, integer(number));
+}
+
+/** The X.509 extension that says from which expiry on a CRL retains revoked certificates. */
+export function expiredCertsOnCrl(from: Date): Der {
+  const text = from.toISOString().replace(/[-:T]|\.\d+/g, '');
+  return extension(EXPIRED_CERTS_ON_CRL, tlv(DER_TAG.generalizedTime, utf8(text)));
 }
 
 /** The subject alternative name (SAN) extension of a workload (RFC 5280 section 4.2.1.6). */

@@ -4,7 +4,12 @@
  * proves that the peer has the key of the first certificate.
  */
 import { verify, X509Certificate } from 'node:crypto';
-import { parseCrlHead, readRevokedSerials, type CrlHead } from '@witan/attestation';
+import {
+  parseCrlHead,
+  readRevokedSerials,
+  type CertificateRevocationList,
+  type CrlHead,
+} from '@witan/attestation';
 import { generationOfSerial } from '@witan/manifest';
 import { workloadIdentityOf } from './workload-identity.ts';
 
@@ -34,10 +39,7 @@ export interface TrustAnchors {
   readonly spiffeId: string;
   readonly rootsPem: string;
   readonly crlPems: readonly string[];
-  /**
-   * By workload: its certificates of earlier generations are revoked. A CRL forgets a certificate
-   * once it has expired, but the host can set the clock back.
-   */
+  /** By workload: its certificates of earlier generations are revoked, with or without a record. */
   readonly validFrom?: ReadonlyMap<string, number>;
 }
 
@@ -64,7 +66,7 @@ export class PeerVerifier {
   readonly #crls: readonly CrlHead[];
   readonly #validFrom: TrustAnchors['validFrom'];
   /** By fingerprint. Only CAs of this cluster get an entry, which bounds the size. */
-  readonly #revoked = new Map<string, ReadonlySet<string> | undefined>();
+  readonly #revoked = new Map<string, CertificateRevocationList | undefined>();
 
   constructor({ spiffeId, rootsPem, crlPems, validFrom }: TrustAnchors) {
     this.#validFrom = validFrom;
@@ -94,24 +96,35 @@ export class PeerVerifier {
     const [byRoot, byMeshCa] = [this.#revokedBy(root), this.#revokedBy(meshCa)];
     const isRevoked =
       generationOfSerial(serialOf(leaf)) < (this.#validFrom?.get(peer.workload) ?? 0) ||
-      byRoot?.has(serialOf(meshCa)) === true ||
-      byMeshCa?.has(serialOf(leaf)) === true;
+      byRoot?.revokedSerials.has(serialOf(meshCa)) === true ||
+      byMeshCa?.revokedSerials.has(serialOf(leaf)) === true;
     if (isRevoked) {
       return { kind: 'revoked', peer, detail: 'the certificate is revoked' };
     }
     if (byRoot === undefined || byMeshCa === undefined) {
       return { kind: 'unknown-ca', peer, detail: "this pod has no CRL of the certificate's CA" };
     }
+    // The host sets `now`, so expiry alone does not keep out what has left the CRL.
+    if (Date.parse(leaf.validTo) < (byMeshCa.completeFrom ?? 0)) {
+      return {
+        kind: 'revoked',
+        peer,
+        detail: 'the certificate is too old for the CRL; check the clocks',
+      };
+    }
     return { kind: 'valid', peer, notAfter };
   }
 
-  /** The serial numbers that a CA has revoked; undefined if there is no CRL with its signature. */
-  #revokedBy({ fingerprint256, publicKey }: X509Certificate): ReadonlySet<string> | undefined {
+  /** A CA's CRL; undefined if there is none with its signature. */
+  #revokedBy({
+    fingerprint256,
+    publicKey,
+  }: X509Certificate): CertificateRevocationList | undefined {
     if (!this.#revoked.has(fingerprint256)) {
       const crl = this.#crls.find(({ tbs, signature }) =>
         verify('sha256', tbs, publicKey, signature),
       );
-      this.#revoked.set(fingerprint256, crl && readRevokedSerials(crl));
+      this.#revoked.set(fingerprint256, crl && { ...crl, revokedSerials: readRevokedSerials(crl) });
     }
     return this.#revoked.get(fingerprint256);
   }

@@ -6,7 +6,7 @@
  * and cheap per entry (I10).
  */
 import { derTime, type Der, type UnixMillis } from '@witan/core';
-import { authorityKeyId, crlNumber } from './issuer-parts.ts';
+import { authorityKeyId, crlNumber, expiredCertsOnCrl } from './issuer-parts.ts';
 import type { CertificateSigner } from './sign-certificate.ts';
 import { checkSerial, checkValidity, dateOf } from './certificate-fields.ts';
 import { ECDSA_WITH_SHA256, integer, sequence, signedObject, tagged } from './certificate-parts.ts';
@@ -25,6 +25,8 @@ export interface RevocationListRequest {
   readonly number: number;
   readonly thisUpdate: UnixMillis;
   readonly nextUpdate: UnixMillis;
+  /** Revoked certificates that expire before this time may be missing. */
+  readonly completeFrom?: UnixMillis;
   readonly revoked: readonly RevokedCertificate[];
 }
 
@@ -36,7 +38,8 @@ export interface RevocationListRequest {
  *   nextUpdate is not later than thisUpdate
  */
 export function createRevocationList(request: RevocationListRequest): Der {
-  const { issuer, number, thisUpdate, nextUpdate, revoked } = request;
+  const { issuer, number, thisUpdate, nextUpdate, completeFrom, revoked } = request;
+  const scope = completeFrom === undefined ? [] : [expiredCertsOnCrl(dateOf(completeFrom))];
   checkValidity({ notBefore: thisUpdate, notAfter: nextUpdate }, undefined);
   return signedObject(
     sequence(
@@ -47,7 +50,7 @@ export function createRevocationList(request: RevocationListRequest): Der {
       derTime(dateOf(nextUpdate)),
       // Absent where nothing is revoked (RFC 5280 section 5.1.2.6).
       ...(revoked.length === 0 ? [] : [entriesOf(revoked)]),
-      tagged(0, sequence(authorityKeyId(issuer.keyId), crlNumber(number))),
+      tagged(0, sequence(authorityKeyId(issuer.keyId), crlNumber(number), ...scope)),
     ),
     issuer.key,
   );

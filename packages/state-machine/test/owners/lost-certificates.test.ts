@@ -32,3 +32,17 @@ it.for([
   expect(update(state)).toEqual(harmless);
   expect(update(state, { 'workloads/web/dnsNames': ['other'] })).toEqual(revoking);
 });
+
+it('gives up former CAs too, which a restore of an older backup lets sign again', () => {
+  const first = newState();
+  const members = first.members.map(({ incarnation }) => ({ incarnation, version: 5 }));
+  applyNext(first, { kind: 'use-version', version: 5, members });
+  update(first, { renewOnUpdate: 'all' });
+  applyNext(first, issue(first));
+  expect(update(first)).toEqual(['complete', 'complete']);
+  const state = reopenedWithout(first, slots.slice(2));
+  expect(update(state, { 'workloads/web/dnsNames': ['other'] })).toEqual([
+    'distrusted',
+    'complete',
+  ]);
+});

@@ -7,7 +7,7 @@ import {
   type MeshCa,
   type StateView,
 } from '@witan/state-machine';
-import type { ListEntry } from './signed-lists.ts';
+import { CLOCK_SKEW_MS, type ListEntry } from './signed-lists.ts';
 
 /** Size of one CRL entry: a 16-byte serial number, a time, and DER overhead. */
 const ENTRY_BYTES = 37;
@@ -39,6 +39,8 @@ export interface Issuer {
   readonly entries: ListEntry[];
   /** The latest expiry of an unrevoked certificate that has a record of its own. */
   neededUntilMs: number;
+  /** The latest expiry of a certificate that may be revoked, but has left `entries`. */
+  unlistedUntilMs: number;
   /** Whether `entries` may lack a revoked certificate. */
   isOmitted: boolean;
 }
@@ -58,36 +60,41 @@ export function* revokedByIssuer(
       isCurrent: at >= cas.length - 1,
       entries: [],
       neededUntilMs,
+      unlistedUntilMs: ca.unlistedUntilMs,
       isOmitted: ca.records === 'distrusted',
     };
   });
-  // One replica's clock is not enough to take an entry off a list (I5).
   const records = [...view.issued()];
-  const loggedMs = records.at(-1)?.notBeforeMs ?? 0;
   let [mergedLeft, omittedFrom] = [mergedMax, Infinity];
-  const cutMs = Math.floor(Math.min(nowMs, loggedMs) / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
+  // One replica's clock is not enough to take an entry off a list (I5).
+  const agreedMs = Math.min(nowMs - CLOCK_SKEW_MS, table.witnessedMs);
+  const cutMs = Math.floor(agreedMs / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
+  const list = (issuer: Issuer | undefined, entry: ListEntry, notAfterMs: number): void => {
+    if (issuer === undefined) return;
+    if (notAfterMs >= cutMs) issuer.entries.push(entry);
+    else issuer.unlistedUntilMs = Math.max(issuer.unlistedUntilMs, notAfterMs);
+  };
   const revoked: RevokedIdentity[] = [];
   let steps = 0;
   for (const record of records) {
     if (++steps % SLICE === 0) yield;
     const issuer = issuers[table.issuerOf(record)];
-    if (issuer === undefined || record.notAfterMs < cutMs) continue;
+    if (issuer === undefined) continue;
     const revokedAt = view.revocationOf(record)?.timeMs ?? table.lostNames.get(record.serial);
     if (revokedAt === undefined) {
       issuer.neededUntilMs = Math.max(issuer.neededUntilMs, record.notAfterMs);
       continue;
     }
     if (record.notAfterMs > nowMs) revoked.push({ ...record, revokedAt });
-    issuer.entries.push({ serial: record.serial, revokedAt });
+    list(issuer, { serial: record.serial, revokedAt }, record.notAfterMs);
     if (mergedLeft <= 0) {
       omittedFrom = Math.min(omittedFrom, table.mergedFrom.get(record.serial) ?? Infinity);
       continue;
     }
     for (const { issuer: at, serial, notAfterMs } of mergedInto(table, record)) {
       if (++steps % SLICE === 0) yield;
-      if (notAfterMs < cutMs) continue;
-      issuers[at]?.entries.push({ serial, revokedAt });
-      mergedLeft -= 1;
+      list(issuers[at], { serial, revokedAt }, notAfterMs);
+      if (notAfterMs >= cutMs) mergedLeft -= 1;
     }
   }
   for (const [at, one] of issuers.entries()) {

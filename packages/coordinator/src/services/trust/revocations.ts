@@ -144,7 +144,14 @@ export class ClusterRevocations {
     const wanted = [
       ...roots.map((root) => ({ name: toHex(root.keyId), entries: () => [], issuer: () => root })),
       ...kept.map((one) => ({
-        name: [one.ca.transition, one.ca.rotation, one.ca.seed, one.ca.salt].join('/'),
+        name: [
+          one.ca.transition,
+          one.ca.rotation,
+          one.ca.seed,
+          one.ca.salt,
+          one.unlistedUntilMs,
+        ].join('/'),
+        unlistedUntilMs: one.unlistedUntilMs,
         entries: () => entriesOf(one),
         issuer: () => this.#meshSigner(one.ca),
       })),

@@ -21,9 +21,11 @@ export interface ListEntry {
 
 /** The contents of a requested CRL. */
 export interface WantedList {
-  /** Identifies the CA uniquely within the cluster. */
+  /** Identifies the CA within the cluster, and `unlistedUntilMs`. */
   readonly name: string;
   readonly revoked: readonly ListEntry[];
+  /** Revoked certificates that expire up to this time may be missing. */
+  readonly unlistedUntilMs?: number;
   /** The CRL number, which never decreases. */
   readonly number: number;
   readonly now: number;
@@ -42,16 +44,20 @@ export class SignedLists {
   #lists = new Map<string, SignedList>();
 
   /** Returns the CRL, signing a new one if its contents changed or it is half a day old. */
-  get({ name, revoked, number, now, issuer }: WantedList): Uint8Array {
+  get({ name, revoked, number, now, issuer, unlistedUntilMs = 0 }: WantedList): Uint8Array {
     const content = contentOf(revoked);
     const known = this.#lists.get(name);
     const ageMs = now - (known?.atMs ?? 0);
     if (known?.content === content && ageMs >= 0 && ageMs < REUSED_MS_MAX) return known.der;
+    // Certificates count in seconds.
+    const completeFrom = unixMillis((Math.floor(unlistedUntilMs / 1000) + 1) * 1000);
     const der = createRevocationList({
       issuer: issuer(),
       number,
-      thisUpdate: unixMillis(now - CLOCK_SKEW_MS),
-      nextUpdate: unixMillis(now + LIST_LIFETIME_MS),
+      // A list is never valid at a time at which a certificate that it lacks is valid.
+      thisUpdate: unixMillis(Math.max(now - CLOCK_SKEW_MS, completeFrom)),
+      nextUpdate: unixMillis(Math.max(now, completeFrom) + LIST_LIFETIME_MS),
+      ...(unlistedUntilMs > 0 && { completeFrom }),
       revoked: revoked.map(({ serial, revokedAt }) => ({
         serial: Buffer.from(serial, 'hex'),
         revokedAt,

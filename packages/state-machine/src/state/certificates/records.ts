@@ -131,10 +131,7 @@ export function addRecord(
   }
   if (earlier !== undefined || expendable.length > 0) unrenewed.forget();
   for (const one of unrenewed.add(record, issued, table.isEmpty ? undefined : table.witnessedMs)) {
-    table.updateIssuer(one, (ca) => ({
-      ...ca,
-      prunedUntilMs: Math.max(ca.prunedUntilMs, one.notAfterMs),
-    }));
+    table.pruned(one, view.revocationOf(one) !== undefined);
     forget(one);
   }
   const { serial, workload } = record;

@@ -49,6 +49,8 @@ export interface MeshCa extends MeshCaKey {
   readonly lastNotAfterMs: number;
   /** The latest expiry among its pruned records. */
   readonly prunedUntilMs: number;
+  /** The same among those that may be revoked. Its CRL covers only later expiries. */
+  readonly unlistedUntilMs: number;
   /**
    * `incomplete`: it may have valid certificates without a record. `distrusted`: one of those may
    * have been revoked, so it gets no CRL.
@@ -61,6 +63,7 @@ export const UNUSED: Omit<MeshCa, keyof MeshCaKey | 'isSimulated' | 'isStable' |
   lastNotBeforeMs: 0,
   lastNotAfterMs: 0,
   prunedUntilMs: 0,
+  unlistedUntilMs: 0,
   records: 'complete',
 };
 
@@ -85,6 +88,8 @@ export interface CertificatesView {
   readonly mergedFrom: ReadonlyMap<string, number>;
   /** By workload of the manifest: its certificates of earlier generations are revoked. */
   readonly validFrom: ReadonlyMap<string, number>;
+  /** A time that at least a whole batch of the latest certificates had reached. */
+  readonly witnessedMs: number;
   /** The position in `cas` of a certificate's issuer. */
   issuerOf(record: Pick<IssuedIdentity, 'index'>): number;
 }
@@ -103,6 +108,7 @@ const MESH_CA = field.struct<MeshCa>({
   lastNotBeforeMs: field.u64,
   lastNotAfterMs: field.u64,
   prunedUntilMs: field.u64,
+  unlistedUntilMs: field.u64,
   records: field.oneOf(['complete', 'incomplete', 'distrusted'], () => badValue('a CA state')),
 });
 const HEAD = field.struct<Pick<CertificateTable, 'policy' | 'prepared' | 'witnesses'>>({
@@ -130,7 +136,6 @@ export class CertificateTable implements CertificatesView {
     return this.policy === undefined;
   }
 
-  /** A time that at least a whole batch of the latest certificates had reached. */
   get witnessedMs(): number {
     return Math.min(this.witnesses.currentMs, this.witnesses.previousMs);
   }
@@ -165,13 +170,33 @@ export class CertificateTable implements CertificatesView {
   signed(record: IssuedIdentity): void {
     // If the clock went back, certificates whose records were pruned are valid again.
     for (const [at, ca] of this.cas.entries()) {
-      if (ca.isStable && record.notBeforeMs < ca.prunedUntilMs) this.cas[at] = incomplete(ca);
+      const lostUntilMs = ca.isStable ? ca.prunedUntilMs : ca.unlistedUntilMs;
+      if (record.notBeforeMs < lostUntilMs) this.cas[at] = incomplete(ca);
     }
     this.updateIssuer(record, (ca) => ({
       ...ca,
       lastNotBeforeMs: Math.max(ca.lastNotBeforeMs, record.notBeforeMs),
       lastNotAfterMs: Math.max(ca.lastNotAfterMs, record.notAfterMs),
     }));
+  }
+
+  /** Notes a pruned record with the issuers of all certificates that it stood for. */
+  pruned(record: IssuedIdentity, isRevoked: boolean): void {
+    const [issuer, first] = [this.issuerOf(record), this.mergedFrom.get(record.serial) ?? Infinity];
+    for (let at = issuer; ; at -= 1) {
+      const ca = this.cas[at];
+      if (ca === undefined || (at < issuer && ca.generation < first)) return;
+      this.cas[at] = {
+        ...ca,
+        prunedUntilMs: Math.max(ca.prunedUntilMs, record.notAfterMs),
+        unlistedUntilMs: Math.max(ca.unlistedUntilMs, isRevoked ? record.notAfterMs : 0),
+      };
+    }
+  }
+
+  /** Called at each revocation, because it may concern certificates whose records are pruned. */
+  revokePruned(): void {
+    this.cas = this.cas.map((ca) => ({ ...ca, unlistedUntilMs: ca.prunedUntilMs }));
   }
 
   /** Withdraws the CRLs of the CAs with lost records. @param spared keeps its CRL */
@@ -181,11 +206,13 @@ export class CertificateTable implements CertificatesView {
     );
   }
 
-  /** Called after a recovery that may have lost records, of the active or the next CA. */
+  /**
+   * Called after a recovery that may have lost records. That includes former CAs, which sign again
+   * if an older backup is restored in between.
+   */
   markLoss(): void {
-    const active = this.cas.at(-1);
-    if (active?.isStable === true) this.cas = this.cas.with(-1, incomplete(active));
-    if (this.prepared?.isStable === true) this.prepared = incomplete(this.prepared);
+    this.cas = this.cas.map(incomplete);
+    this.prepared &&= incomplete(this.prepared);
   }
 
   write(writer: CanonicalWriter): Slices {

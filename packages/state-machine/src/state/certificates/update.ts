@@ -81,7 +81,9 @@ function revoke(state: MutableState, before: ValidatedManifest, next: NewGenerat
     else table.validFrom.delete(name);
   }
   revokeLostNames(state, before, next, narrowed);
-  if (next.withdrawn.length + narrowed.length > 0) table.distrustIncomplete();
+  if (next.withdrawn.length + narrowed.length === 0) return;
+  table.distrustIncomplete();
+  table.revokePruned();
 }
 
 function revokeLostNames(

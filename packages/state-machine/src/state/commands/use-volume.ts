@@ -18,6 +18,7 @@ import { hasOrdinal, volumeNameText, type LeafEvent, type VolumeName } from '@wi
 import type { CommandType, MutableState } from './command-type.ts';
 import { VOLUME_RECORDS_MAX } from '../../limits.ts';
 import { refused, type Refused } from '../refusals.ts';
+import { CERTIFICATES } from '../certificates/table.ts';
 import type { StateView } from '../view.ts';
 import {
   diskText,
@@ -158,6 +159,9 @@ export const USE_VOLUME: CommandType<UseVolumeCommand, VolumeUsed> = {
 
 /** Stores a record, and revokes the certificates of a holder that it displaces. */
 export function putVolume(state: MutableState, record: VolumeRecord, timeMs: UnixMillis): void {
+  const { holder } = state.volumes.get(record.name);
+  if (holder !== undefined && holder.tokenSha256 !== record.holder?.tokenSha256)
+    state.sections.table(CERTIFICATES).revokePruned();
   if (state.volumes.put(record, timeMs)) state.unrenewed.forget();
 }
 
