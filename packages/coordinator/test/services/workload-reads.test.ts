@@ -70,15 +70,40 @@ it('holds a later trust request without a quorum, but never answers it (I5)', as
   await expect(held).rejects.toMatchObject(NO_QUORUM);
 });
 
+function viewAt(
+  generation: number,
+  stateVersion = 0,
+  byteLength = 1,
+): Parameters<OldPods['note']>[0] {
+  return { generation, manifest: { stateVersion }, manifestBytes: () => ({ byteLength }) } as never;
+}
+
+it('names older pods for every manifest since their floor, and for its size (I14)', () => {
+  const [pods, request] = [new OldPods(), { meshVersion: 1, ignoresUnknownFields: false }];
+  pods.note(viewAt(1, 5), ['field'], request, 0);
+  pods.note(viewAt(2), ['behind'], request, 0);
+  pods.note(viewAt(3), ['behind', 'current'], request, 0);
+  expect([1, 600_000, 2_000_000].map((bytes) => pods.below(viewAt(3, 0, bytes), 0, 0))).toEqual([
+    ['field'],
+    ['behind', 'field'],
+    ['behind', 'current', 'field'],
+  ]);
+});
+
 it('remembers older pods by what they can read, until they stop asking (I14)', () => {
   const pods = new OldPods();
-  pods.note(['second'], { meshVersion: 0, ignoresUnknownFields: false }, 0);
-  pods.note(['third'], { meshVersion: 1, ignoresUnknownFields: false }, 60_000);
-  pods.note(['third', 'current'], { meshVersion: 1, ignoresUnknownFields: true }, 60_000);
-  expect([3, 4, 5].map((version) => pods.below(version, 60_000))).toEqual([
+  pods.note(viewAt(1), ['second'], { meshVersion: 0, ignoresUnknownFields: false }, 0);
+  pods.note(viewAt(1), ['third'], { meshVersion: 1, ignoresUnknownFields: false }, 60_000);
+  pods.note(
+    viewAt(1),
+    ['third', 'current'],
+    { meshVersion: 1, ignoresUnknownFields: true },
+    60_000,
+  );
+  expect([3, 4, 5].map((version) => pods.below(viewAt(1), version, 60_000))).toEqual([
     [],
     ['second'],
     ['second', 'third'],
   ]);
-  expect(pods.below(5, 300_000)).toEqual(['third']);
+  expect(pods.below(viewAt(1), 5, 300_000)).toEqual(['third']);
 });

@@ -32,6 +32,7 @@ export interface ApproveOptions extends ClusterOptions, SigningOptions, ValueOpt
   readonly revoke?: boolean;
   readonly previous?: string;
   readonly allowNoUpdates?: boolean;
+  readonly strandOldPods?: boolean;
   /** Does not ask before workloads are removed. */
   readonly yes?: boolean;
   /** Further directories with initdata. */

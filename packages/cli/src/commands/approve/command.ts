@@ -32,6 +32,7 @@ export const APPROVE_COMMANDS: readonly Definition[] = [
       ...VERBOSE,
       '--previous <hash>': 'fail unless the latest transition has this hash',
       '--allow-no-updates': 'approve a manifest that can never be updated',
+      '--strand-old-pods': 'approve a seed rotation that older pods cannot follow',
       ...SECRET_VALUES,
       ...CLUSTER,
     },

@@ -12,6 +12,7 @@ import {
   type ChangeKind,
   type ChangePosition,
 } from '@witan/manifest';
+import { refuseStranding } from '../../checks/stranded-pods.ts';
 import type { CommandContext } from '../../context.ts';
 import type { Output } from '../../output/printer.ts';
 import {
@@ -33,7 +34,7 @@ type Pending<Kind = ChangeKind> = Extract<PendingChange['action'], { kind: Kind 
 
 interface Signer {
   readonly context: CommandContext;
-  readonly options: ValueOptions;
+  readonly options: ValueOptions & { readonly strandOldPods?: boolean };
   readonly client: Client;
   readonly deployment: SettledDeployment;
   readonly position: ChangePosition;
@@ -69,8 +70,12 @@ const PENDING_TYPES: { readonly [Kind in ChangeKind]: PendingType<Pending<Kind>>
       what: `rotation ${number + 1}: ${step}`,
       json: { step, number },
     }),
-    rebuild({ step: text, number }, { position }) {
+    async rebuild({ step: text, number }, { position, context, client, options }) {
       const step = rotationOfText(text);
+      if (step?.target === 'seed' && step.step !== 'retire') {
+        const { seed } = await client.getRotations({ withStranded: true });
+        refuseStranding(context, seed, options);
+      }
       return step && rotationChange({ ...position, number }, step);
     },
   },

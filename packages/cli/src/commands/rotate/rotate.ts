@@ -15,6 +15,7 @@ import { collect, reportGiven, sendEach, type CollectOptions } from '../../appro
 import { ACTIVATE_SEED, wordsWithCommitment } from '../../checks/seed-commitment.ts';
 import { noteClocks } from '../../checks/clocks.ts';
 import { noteRetiredPeers } from '../../checks/retired-peers.ts';
+import { refuseStranding } from '../../checks/stranded-pods.ts';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { keepDealt } from '../../shares/dealt-shares.ts';
@@ -85,18 +86,6 @@ export async function rotate(
     );
     if (deals(step)) await keepDealt(context, options, client, deployment);
   });
-}
-
-/** @throws CliError CLI_PODS_TOO_OLD unless the owner accepts that such pods stop (I14) */
-function refuseStranding(
-  { printer }: CommandContext,
-  { stranded }: SeedProgress,
-  { strandOldPods }: RotateOptions,
-): void {
-  if (stranded === undefined) return;
-  const workloads = stranded.join(', ');
-  if (strandOldPods !== true) throw new CliError('CLI_PODS_TOO_OLD', { fields: { workloads } });
-  printer.note(`After the activation, replace the pods of: ${workloads}.\n`);
 }
 
 /** The owner vouches for the deployment, which was verified against this machine's floor. */

@@ -11,7 +11,9 @@ export function oldPodService(context: ServiceContext): ServiceRegistration<Peer
   return serviceRegistration<typeof OldPodService, PeerClaims>(OldPodService, {
     listOldPods: ({ stateVersion }, { peer }) => {
       requireMember(context, peer);
-      return Promise.resolve({ workloads: context.oldPods.below(stateVersion) });
+      return Promise.resolve({
+        workloads: context.oldPods.below(clusterOf(context).state.machine, stateVersion),
+      });
     },
   });
 }
@@ -33,7 +35,7 @@ export function strandedWorkloads(context: ServiceContext): () => Promise<string
     const lists = await Promise.all(
       peers.map(({ slot }) => context.network.listOldPods(slot, version).catch(() => [])),
     );
-    return listed([...context.oldPods.below(version), ...lists.flat()]);
+    return listed([...context.oldPods.below(cluster.state.machine, version), ...lists.flat()]);
   };
   return () => (pending ??= gather().finally(() => (pending = undefined)));
 }

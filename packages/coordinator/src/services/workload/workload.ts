@@ -98,7 +98,8 @@ export function workloadService(context: ServiceContext): ServiceRegistration<Pe
 
     getTrust: async (request, call) => {
       const { claims } = call.peer;
-      if (claims?.kind === 'workload') context.oldPods.note(claims.workloads, request);
+      if (claims?.kind === 'workload')
+        context.oldPods.note(clusterOf(context).state.machine, claims.workloads, request);
       const response = await getTrust(context, request, call, answered.has(call.peer));
       answered.add(call.peer);
       return response;
