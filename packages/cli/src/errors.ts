@@ -174,6 +174,8 @@ const USAGE_ERRORS = {
   CLI_SIMULATED_KEYS_MISSING:
     'the simulated TEE keys of the running pods are missing; fetch them: kubectl get secret witan-simulated-tee -o json > witan-simulated-tee.json',
   CLI_SLOT_UNKNOWN: 'the cluster has no such slot; list the slots with witan cluster members',
+  CLI_OWNERS_NEEDED:
+    'a deploy key may not make this change; add --propose to ask the owners, or have them run the command',
   CLI_THRESHOLD_NOT_MET:
     'too few owners have approved; pass more --owner-key options, or collect approvals with witan approve',
   CLI_TOKEN_FAILED:

@@ -78,6 +78,7 @@ import {
 import {
   askAboutManifest,
   sendManifest,
+  seenAfter,
   type CheckManifestRequest,
   type SetManifestRequest,
   type SetManifestResult,
@@ -296,7 +297,7 @@ class CoordinatorClient extends PodCalls implements Client {
         await this.#checkAttached(attempt, request, request.attachments);
         return await sendManifest(attempt, request, requestKey, this.#anchors, this.#settings);
       },
-      { pins: true, manifestOf: ({ mark }) => ({ mark, manifest: request.manifest }) },
+      { pins: true, manifestOf: (result) => seenAfter(request, result) },
     );
   }
 

@@ -45,7 +45,8 @@ async function brokerWith(names: readonly string[], gpus?: GpuVendor) {
   const workloads = new Map(
     [...plain.workloads].map(([name, entry]) => {
       const referenceValues = gpus ? entry.referenceValues.map(withGpus) : entry.referenceValues;
-      return [name, { ...entry, referenceValues, brokerSecrets: [NAME] }];
+      const application = name.startsWith('copy') ? 'blog' : undefined;
+      return [name, { ...entry, application, referenceValues, brokerSecrets: [NAME] }];
     }),
   );
   const manifest: ValidatedManifest = { ...plain, workloads, keyBroker: { dnsName: 'a.svc' } };
@@ -131,6 +132,14 @@ it('refuses evidence that matches two workloads with grants', async () => {
     code: 'KEY_BROKER_EVIDENCE_REFUSED',
     cause: { message: 'it matches both web and twin' },
   });
+});
+
+it('serves a guest whose digest another application has copied', async () => {
+  for (const copies of [['copy'], ['copy-a', 'copy-b']]) {
+    const broker = await brokerOf(...copies, 'web');
+    const finish = await broker.begin();
+    expect(await broker.get(await finish())).toMatchObject({ version: 1 });
+  }
 });
 
 it('refuses malformed evidence like any other (I10)', async () => {

@@ -80,6 +80,8 @@ export const OWNERS_MAX: number = 64;
 export const DEPLOYED_APPLICATIONS_MAX: number = 1024;
 /** Deploy keys of one application. */
 export const DEPLOY_KEYS_MAX: number = 8;
+/** Applications that change on one basis. The next such change becomes the basis itself. */
+export const SCOPE_BASES_MAX: number = 4096;
 /** Approvals in one request or transition. */
 export const APPROVALS_MAX: number = 64;
 /** Shortest lifetime of a workload's certificate. */

@@ -1,7 +1,7 @@
 /** The replicated state machine with its commands, results and members. */
 export * from './state/commands/commands.ts';
-export { contentOf, proposalId } from './state/commands/approval-content.ts';
-export { commandTypeFor, neededFor } from './state/commands/approve.ts';
+export { claimedContent, contentOf, proposalId } from './state/commands/approval-content.ts';
+export { commandTypeFor, neededFor, tally } from './state/commands/approve.ts';
 export type { ApprovedRequest } from './state/commands/approved-command.ts';
 export { manifestIn } from './decide.ts';
 export * from './errors.ts';
@@ -54,6 +54,7 @@ export {
   type VolumeUsed,
 } from './state/commands/use-volume.ts';
 export type { SecretRecord, SecretsView } from './state/tables/secret-table.ts';
+export { contentIn, contentKnownTo, secretsOwnedBy } from './state/deployers/records.ts';
 export { findContent, findValue } from './state/revisions/content.ts';
 export { revisionsInUse, secretsOfPod } from './state/revisions/secrets.ts';
 export { isGranted, readNumber } from './state/commands/grant-read.ts';

@@ -65,6 +65,12 @@ export const PROPOSALS_PER_OWNER_MAX: number = 2;
  * first release can store. Each owner gets an equal share.
  */
 export const PROPOSALS_BYTES_MAX: number = 128 * 1024 * 1024;
+/** Further room for the proposals of deployers. Each application gets an equal share. */
+export const DEPLOYER_PROPOSALS_BYTES_MAX: number = 32 * 1024 * 1024;
+/** Changes that the deployers of one application may make without waiting. */
+export const DEPLOYER_BURST: number = 128;
+/** The time after which they may make one more. */
+export const DEPLOYER_INTERVAL_MS: number = 60_000;
 /** Number of proposals from which one owner may withdraw under one manifest. */
 export const WITHDRAWALS_PER_OWNER_MAX: number = 16;
 /** Total size of the documents and held values of all revisions. */

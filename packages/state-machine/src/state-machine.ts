@@ -74,6 +74,7 @@ import { floorOf, type ApplyResult, type MembershipResult, type StateView } from
 import type { RequestKey } from './encoding/request-key.ts';
 import { CERTIFICATES } from './state/certificates/table.ts';
 import { CRL_ENTRIES_PLANNED, ISSUED_MAX, ISSUED_WITNESSES } from './limits.ts';
+import { scopesOf } from './state/tables/scopes.ts';
 
 /** The state and the methods that change it. Other code gets a read-only `StateView`. */
 export class StateMachine implements StateView {
@@ -191,6 +192,10 @@ export class StateMachine implements StateView {
 
   get head(): Sha256Hex {
     return this.#parts.ledger.head;
+  }
+
+  get scopes(): StateView['scopes'] {
+    return scopesOf(this);
   }
 
   get needsPruning(): boolean {

@@ -4,6 +4,7 @@ import {
   detachedJws,
   revocationBytes,
   signingInput,
+  withStatement,
   type Approval,
   type ApprovalUse,
 } from '@witan/manifest';
@@ -24,7 +25,7 @@ export function jwsApproval(
   const expiresSeconds = CLOCK_MS / 1000 + lastsSeconds;
   const header = { algorithm: 'ES256', expiresSeconds, owner: by.fingerprint, use } as const;
   const signature = detachedJws(header, signWith(by, signingInput(header, content)));
-  return { ownerFingerprint: by.fingerprint, signature };
+  return { ownerFingerprint: by.fingerprint, signature: withStatement(signature, content) };
 }
 
 /** Every member announces the newest state version, and it comes into use. */

@@ -1,7 +1,13 @@
 /** The changes of one application, as typed functions. They print no result. */
 import { isDeepStrictEqual } from 'node:util';
 import { ClientError, type SettledDeployment } from '@witan/client';
-import type { ValidatedManifest } from '@witan/manifest';
+import {
+  DEPLOYERS_SCOPE,
+  jsonOf,
+  withScope,
+  type ValidatedManifest,
+  type JsonObject,
+} from '@witan/manifest';
 import { removeWithData } from './purge.ts';
 import { submit, type UpdateOptions, type Updated } from './submit.ts';
 import type { CommandContext } from '../context.ts';
@@ -9,7 +15,7 @@ import { CliError } from '../errors.ts';
 import { unknownName } from '../unknown-name.ts';
 import { adviceOnCalls } from '../applications/calls.ts';
 import type { Signer } from '../owner-keys/signer.ts';
-import { readManifestFile, type ManifestFile } from '../manifests/manifest-file.ts';
+import { readManifestFile, parseStored, type ManifestFile } from '../manifests/manifest-file.ts';
 import {
   bytesAt,
   bytesBefore,
@@ -96,9 +102,18 @@ export function removeApplication(
   return change(context, options, ({ deployment: { manifest: active } }) => {
     if (!active.applications.has(application)) existingPart(active, application);
     const list = options.keepsRevisions === true ? settledList(active, application) : undefined;
-    const manifest = withRevisions(active, application, { part: NO_PART, list });
+    const removed = withRevisions(active, application, { part: NO_PART, list });
+    const manifest = withoutDeployers(removed, application);
     return { manifest, application, advice: adviceOnCalls(active, manifest) };
   });
+}
+
+/** Otherwise the keys would release a later application of the same name. */
+function withoutDeployers(manifest: ValidatedManifest, application: string): ValidatedManifest {
+  if (!manifest.deployers.has(application)) return manifest;
+  const document = jsonOf(manifest.bytes);
+  const { [application]: _removed, ...deployers } = document['deployers'] as JsonObject;
+  return parseStored(withScope(document, { deployers }, DEPLOYERS_SCOPE));
 }
 
 /** Returns an application to an earlier generation. Running pods stay valid until retired. */

@@ -18,6 +18,10 @@ import {
   volumeChangeBytes,
   volumeChangeText,
   volumeNameText,
+  DEPLOYERS_SCOPE,
+  readStatement,
+  statementBytes,
+  statementFor,
   type ReadAction,
   type RotationStep,
   type SecretChange,
@@ -30,6 +34,7 @@ import { describeVersions } from '../output/leaves.ts';
 import type { Json } from '../output/printer.ts';
 import { usersOf } from '../secrets/users.ts';
 import { describeDiff } from './changes.ts';
+import { usualScope } from './scope.ts';
 
 /** The position in a cluster's history at which a change applies. */
 export interface HistoryPosition {
@@ -93,6 +98,31 @@ export function manifestChange(
     json: { manifestDigest: manifest.digest },
     done: 'The manifest is active',
   });
+}
+
+/** The update of a running cluster. Where only one scope changes, that alone is signed. */
+export function updateChange(
+  deployment: SettledDeployment,
+  manifest: Manifest,
+  { scope }: { readonly scope: string | undefined } = { scope: usualScope(deployment, manifest) },
+): Change {
+  const { clusterId, transitionHash: previousTransition, manifest: active } = deployment;
+  const whole = manifestChange({ clusterId, previousTransition }, manifest, active);
+  if (scope === undefined) return whole;
+  const statement = statementFor(deployment, manifest, scope, nodeCrypto);
+  const what = scope === DEPLOYERS_SCOPE ? 'the deploy keys' : `application ${scope}`;
+  const { action, note, json, done } = whole;
+  const summary =
+    `Approval of a change of ${what} in a Witan cluster.\n` +
+    numberedText({ ...statement, previousTransition: statement.base }) +
+    describeDiff(diffManifests(active, manifest), ALL);
+  return changeOf(whole, statementBytes(statement), { action, note, json, done, summary });
+}
+
+/** Whether deploy keys may sign this kind of change. The cluster checks that it is theirs. */
+export function isForDeployers({ action, content }: Change): boolean {
+  if (action.kind === 'secrets') return action.change.action === 'set';
+  return (readStatement(content)?.scope ?? DEPLOYERS_SCOPE) !== DEPLOYERS_SCOPE;
 }
 
 /**
@@ -179,7 +209,7 @@ export function secretsChange(
   {
     clusterId,
     epoch,
-    transitionHash: previousTransition,
+    scopes: { basis: previousTransition },
     manifest,
     unconfirmed,
   }: SettledDeployment,
@@ -212,8 +242,8 @@ export function secretsChange(
 /** @throws ClientError CLIENT_CLUSTER_UNCONFIRMED */
 export function readChange(deployment: SettledDeployment, action: ReadAction): Change {
   if (deployment.unconfirmed) throw new ClientError('CLIENT_CLUSTER_UNCONFIRMED');
-  const { clusterId, epoch, transitionHash: previousTransition, manifest } = deployment;
-  const position = { clusterId, epoch, previousTransition };
+  const { clusterId, epoch, scopes, manifest } = deployment;
+  const position = { clusterId, epoch, previousTransition: scopes.basis };
   const owner = manifest.owners.find(({ fingerprint }) => fingerprint === action.reader);
   const rows = action.values.map(({ name, digest }) => {
     const which = digest === undefined ? 'current value' : `stored value ${digest.slice(0, 8)}`;

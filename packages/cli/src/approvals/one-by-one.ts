@@ -9,7 +9,7 @@ import { openSigners } from '../owner-keys/signer.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
 import { storedKeys } from '../workspace/stored.ts';
-import type { Change } from './change.ts';
+import { isForDeployers, type Change } from './change.ts';
 import { secondsOf, signAs, summaryPathOf, type Signed, type SigningOptions } from './signing.ts';
 import { allowingForSkew, clockOffset } from '../checks/clocks.ts';
 
@@ -54,6 +54,7 @@ export async function collect(
 ): Promise<Collected> {
   const { propose = false, owner, prepare, attach, expiresIn } = options;
   const { content, role: action, summary } = change;
+  const deployers = isForDeployers(change);
   const isElsewhere = owner !== undefined || prepare !== undefined || attach !== undefined;
   const ownerKey = options.ownerKey ?? (isElsewhere ? [] : await storedKeys(context, options));
   if (!isElsewhere && ownerKey.length === 0) {
@@ -65,7 +66,7 @@ export async function collect(
     const [key] = ownerKey;
     const use = 'witan-approval+jws' as const;
     const how = { ...options, ...(key === undefined ? {} : { key }) };
-    const signed = await signAs(context, how, active, { content, use, action, summary });
+    const signed = await signAs(context, how, active, { content, use, action, summary, deployers });
     if (signed.kind === 'prepared') {
       reportPrepared(context, signed, change);
       return { kind: 'prepared' };
@@ -73,7 +74,7 @@ export async function collect(
     return { kind: 'one-by-one', approvals: [signed.approval], names: [signed.owner.name] };
   }
   const signers = await openSigners(context, ownerKey);
-  const keys = ownersOf(signers, active, { action, othersFollow: propose });
+  const keys = ownersOf(signers, active, { action, othersFollow: propose, deployers });
   const seconds =
     propose || expiresIn !== undefined
       ? clockOffset(context) + secondsOf(expiresIn ?? WAITING)

@@ -1,7 +1,7 @@
 /** Reads what the Coordinators keep for applications: documents, and held values. */
 import type { Candidate, Client, SettledDeployment, SignedRequest } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
-import { VALUES_PER_READ_MAX, type ValueRef } from '@witan/manifest';
+import { VALUES_PER_READ_MAX, deployerOf, type ValueRef } from '@witan/manifest';
 import { readChange } from './change.ts';
 import { sendEach } from './one-by-one.ts';
 import { approveWith, ownersOf, type OwnerKey } from '../checks/owner-keys.ts';
@@ -54,6 +54,13 @@ export async function readValues(
   refs: readonly ValueRef[],
   { propose }: { readonly propose: boolean },
 ): Promise<readonly Uint8Array[] | undefined> {
+  const deployer = deployerOf(reader.deployment.manifest, reader.signers[0]?.fingerprint);
+  if (deployer !== undefined && refs.length > 0) {
+    if (!propose) return undefined;
+    const fields = { values: refs.map(({ name }) => name).join(', ') };
+    const message = 'a deploy key cannot read values; supply them, or have the owners run this';
+    throw new CliError('CLI_OWNERS_NEEDED', message, { fields });
+  }
   const values: Uint8Array[] = [];
   while (values.length < refs.length) {
     const keys = updateKeys(reader);
@@ -105,7 +112,10 @@ export async function compareValues(
 
 /** @throws CliError CLI_KEY_NOT_AN_OWNER, CLI_USAGE */
 function updateKeys({ signers, deployment }: Reader): Keys {
-  const [first, ...others] = ownersOf(signers, deployment.manifest, { othersFollow: true });
+  const [first, ...others] = ownersOf(signers, deployment.manifest, {
+    othersFollow: true,
+    deployers: true,
+  });
   if (first !== undefined) return [first, ...others];
   throw missingOption({ option: '--owner-key', expected: 'the private key of an owner' });
 }

@@ -11,6 +11,7 @@ import {
   jwsAlgorithmOf,
   parseSigningInput,
   signingInput,
+  withStatement,
   type Approval,
   type ApprovalHeader,
   type ApprovalUse,
@@ -43,6 +44,8 @@ export interface ToSign {
   readonly content: Uint8Array;
   readonly use: ApprovalUse;
   readonly action: 'update' | 'membership';
+  /** Whether deploy keys may sign too. */
+  readonly deployers?: boolean;
   /** Human-readable description. */
   readonly summary: string;
   /** Default lifetime of the approval, usually `7d`. */
@@ -91,7 +94,7 @@ export async function signAs(
     });
   }
   if (attach !== undefined) return await attachTo(prepare, attach, active, what);
-  const owner = active.owners.find((one) => one.name === name);
+  const owner = keysOf(active, what).find((one) => one.name === name);
   if (owner === undefined || !mayApprove(owner, active, what)) {
     throw notAnOwner(`--owner ${name ?? ''}`, active, what, name ?? 'no name', name);
   }
@@ -107,12 +110,21 @@ async function signHere(
 ): Promise<Signed> {
   const signer = await openSigner(context, path);
   const found = signer.fingerprint;
-  const owner = active.owners.find(({ fingerprint }) => fingerprint === found);
+  const owner = keysOf(active, what).find(({ fingerprint }) => fingerprint === found);
   if (owner === undefined || !mayApprove(owner, active, what)) {
-    throw notAnOwner(path, active, what, found);
+    throw notAnOwner(signer.source, active, what, found);
   }
-  const signature = await signer.sign(headerFor(context, owner, options, what), what.content);
+  const jws = await signer.sign(headerFor(context, owner, options, what), what.content);
+  const signature = withStatement(jws, what.content);
   return { kind: 'signed', owner, approval: { ownerFingerprint: found, signature } };
+}
+
+/** A deploy key goes by APPLICATION/NAME. */
+function keysOf(active: ActiveManifest, { deployers = false }: ToSign): readonly Owner[] {
+  const others = [...(deployers ? active.deployers : [])].flatMap(([application, { keys }]) =>
+    keys.map((key): Owner => ({ ...key, name: `${application}/${key.name}`, roles: ['update'] })),
+  );
+  return [...active.owners, ...others];
 }
 
 /** A withdrawal may be of any change, so an owner with any role that approves may withdraw. */
@@ -202,7 +214,7 @@ async function attachTo(
     throw new CliError('CLI_PREPARED_STALE', { fields });
   }
   const { header } = parsed;
-  const owner = active.owners.find(({ fingerprint }) => fingerprint === header.owner);
+  const owner = keysOf(active, what).find(({ fingerprint }) => fingerprint === header.owner);
   if (owner === undefined || !mayApprove(owner, active, what)) {
     throw notAnOwner(prepared, active, what, header.owner);
   }
@@ -216,7 +228,7 @@ async function attachTo(
   }
   const approval = {
     ownerFingerprint: owner.fingerprint,
-    signature: detachedJws(header, signature),
+    signature: withStatement(detachedJws(header, signature), what.content),
   };
   return { kind: 'signed', owner, approval };
 }

@@ -1,7 +1,14 @@
 /** Shows the next manifest to its signers, signs it and sends it to the cluster. */
 import { ClientError, type Client, type Deployment, type PinnedDeployment } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
-import { diffManifests, type Approval, type ValidatedManifest } from '@witan/manifest';
+import {
+  diffManifests,
+  deployerOf,
+  scopeOf,
+  signersLike,
+  type Approval,
+  type ValidatedManifest,
+} from '@witan/manifest';
 import { type ManifestFile, parseAccepted } from '../manifests/manifest-file.ts';
 import { storeManifest } from '../applications/history.ts';
 import { isSameIn, partOf } from '../applications/parts.ts';
@@ -28,13 +35,14 @@ import { showReview, type Review } from '../protections/review.ts';
 import { sharesDirectory } from '../shares/share-files.ts';
 import { keepDocuments } from '../workspace/initdata.ts';
 import { storedKeys, withStoredInitdata } from '../workspace/stored.ts';
-import { manifestChange } from './change.ts';
+import { manifestChange, updateChange, type Change } from './change.ts';
 import { describeDiff, refuseLockout } from './changes.ts';
 import { sendEach } from './one-by-one.ts';
 import { dryRunOf, pendingOf, setOf, unchangedOf, type Outcome } from './outcomes.ts';
 import { withoutRepeats } from './short-diff.ts';
 import { secondsOf } from './signing.ts';
 import { connect, expectationsOf, pinnedDeployment, storeOf } from '../trust/connect.ts';
+import { fieldsToPropose, usualScope } from './scope.ts';
 
 /** Options of every command that sets a manifest. */
 export interface UpdateOptions extends ClusterOptions {
@@ -76,6 +84,7 @@ interface Attempt extends Target {
 const ATTEMPTS_MAX = 128;
 /** Lifetime of an approval that waits for other owners. */
 const WAITING = '7d';
+const ANY_SIGNERS = { othersFollow: true, deployers: true };
 
 /**
  * If another application is updated in the meantime, the change is planned and signed again.
@@ -98,7 +107,9 @@ export async function submit(
   const signers = await openSigners(context, keys);
   // Check the keys before connecting; they are checked again against the active manifest.
   const known = pinned === undefined ? file?.manifest : parseAccepted(pinned.manifest);
-  if (known !== undefined) checkSigners({ options, signers, given }, known);
+  // Deploy keys change more often, and may be newer than the stored manifest.
+  const mayBeGranted = pinned !== undefined && (known?.deployers.size ?? 0) > 0;
+  if (known !== undefined && !mayBeGranted) checkSigners({ options, signers, given }, known);
   const reached = await reach(context, options, file?.manifest, pinned);
   const { client } = reached;
   try {
@@ -137,7 +148,7 @@ function checkSigners(
   { options, signers, given }: Pick<Attempt, 'options' | 'signers' | 'given'>,
   active: ValidatedManifest,
 ): readonly OwnerKey[] {
-  const keys = ownersOf(signers, active, { othersFollow: true });
+  const keys = ownersOf(signers, active, ANY_SIGNERS);
   const owners = [
     ...keys.map(({ fingerprint }) => fingerprint),
     ...given.map(({ approval }) => approval.ownerFingerprint),
@@ -153,7 +164,7 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
   const active = deployment.kind === 'settled' ? deployment.manifest : undefined;
   refuseLockout(manifest, options.allowNoUpdates);
   if (deployment.kind === 'settled') noteClocks(context, deployment.mark.timeMs);
-  const keys = ownersOf(attempt.signers, active ?? manifest, { othersFollow: true });
+  const keys = ownersOf(attempt.signers, active ?? manifest, ANY_SIGNERS);
   const documents = await documentsFor(options, plan);
   const review = await reviewOfPlan(attempt, plan, documents);
   if (deployment.kind === 'settled' && deployment.manifest.digest === manifest.digest) {
@@ -167,6 +178,10 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
   const diff = active === undefined ? 'First manifest of this cluster.\n' : describeDiff(shown);
   context.printer.note(diff + warnUnrecoverable(manifest));
   showReview(context, review);
+  const asked = active
+    ? fieldsToPropose(active, manifest, signerOf(attempt), options.propose === true)
+    : [];
+  if (asked.length > 0) context.printer.note(`The owners must approve: ${asked.join(', ')}.\n`);
   const refusal = await showQuorum(attempt, manifest);
   if (options.dryRun === true) {
     await rehearseUpdate(attempt, manifest, keys);
@@ -174,9 +189,9 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
     return { ...dryRunOf(deployment, changes), manifest, review };
   }
   await confirmRemoval(attempt, plan);
-  const outcome = await signAndSend(attempt, plan, keys);
+  const outcome = await signAndSend(attempt, plan, keys, asked.length > 0);
   if (plan.application !== undefined) await keepDocuments(context, options, manifest, documents);
-  return { ...outcome, manifest, review };
+  return { manifest, ...outcome, review };
 }
 
 /** The list of protections for a planned manifest, checked against the cluster's history. */
@@ -219,15 +234,18 @@ async function signAndSend(
   attempt: Attempt,
   { manifest, attachments }: Plan,
   keys: readonly OwnerKey[],
-): Promise<Outcome> {
+  asksOwners: boolean,
+): Promise<Outcome & { readonly manifest?: ValidatedManifest }> {
   const { context, options, client, deployment, given } = attempt;
   const { clusterId, transitionHash: previousTransition } = deployment;
   const before = deployment.kind === 'settled' ? deployment : undefined;
   const active = before?.manifest ?? manifest;
-  const change = manifestChange({ clusterId, previousTransition }, manifest);
+  const change = changeFor(attempt, manifest);
   const others = checkGiven(given, change.content, active, before === undefined);
   const names = [...new Set([...keys, ...others].map(({ name }) => name))];
-  const waits = options.propose === true && before && names.length < active.updateThreshold;
+  const isShort =
+    asksOwners || names.length < signersLike(active, signerOf(attempt)).updateThreshold;
+  const waits = options.propose === true && before && isShort;
   const seconds = waits
     ? clockOffset(context) + secondsOf(WAITING)
     : allowingForSkew(context, secondsOf('1h'));
@@ -250,25 +268,48 @@ async function signAndSend(
     ...attached,
     approvals,
   });
-  await storeManifest(context, options, deployment, manifest);
+  // The leader merges a scoped update with those that came first.
+  const latest = scopeOf({ approvals }) === undefined ? undefined : await client.getDeployment();
+  const isOwn = latest?.kind === 'settled' && latest.transitionHash === result.transitionHash;
+  const merged = isOwn ? latest.manifest : manifest;
+  await storeManifest(context, options, deployment, merged);
   const dealt = dealtSince(before?.recoveryHeader, result.recoveryHeader);
   const directory = options.shares ?? sharesDirectory(context, options, clusterId);
   const shares = await keepShares(directory, dealt, manifest);
   await rememberTarget(context, options, clusterId);
   const changes = before === undefined ? [] : diffManifests(active, manifest);
-  return setOf({ result, names, changes, shares });
+  return { ...setOf({ result, names, changes, shares }), manifest: merged };
+}
+
+function signerOf({ signers, given }: Attempt): Sha256Hex | undefined {
+  return signers[0]?.fingerprint ?? given[0]?.approval.ownerFingerprint;
+}
+
+/** Approval files decide the form. With --previous, owners sign that transition. */
+function changeFor(attempt: Attempt, manifest: ValidatedManifest): Change {
+  const { deployment, options, given } = attempt;
+  const { clusterId, transitionHash: previousTransition } = deployment;
+  const whole = manifestChange({ clusterId, previousTransition }, manifest);
+  if (deployment.kind === 'founded') return whole;
+  const isFixed =
+    options.previous !== undefined && !deployerOf(deployment.manifest, signerOf(attempt));
+  const approvals = given.map(({ approval }) => approval);
+  const isWhole = given.length > 0 ? scopeOf({ approvals }) === undefined : isFixed;
+  const scope = isWhole ? undefined : usualScope(deployment, manifest);
+  return scope === undefined ? whole : updateChange(deployment, manifest, { scope });
 }
 
 async function rehearseUpdate(
-  { context, options, client, deployment, given }: Attempt,
+  attempt: Attempt,
   manifest: ValidatedManifest,
   keys: readonly OwnerKey[],
 ): Promise<void> {
-  const { clusterId, transitionHash: previousTransition } = deployment;
+  const { context, options, client, deployment, given } = attempt;
+  const { clusterId } = deployment;
   await rehearse(context.printer, client, {
     deployment,
     manifest,
-    subject: { clusterId, previousTransition, manifestDigest: manifest.digest },
+    content: changeFor(attempt, manifest).content,
     keys,
     given,
     othersFollow: options.propose === true && deployment.kind === 'settled',

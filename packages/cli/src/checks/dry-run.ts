@@ -3,13 +3,7 @@ import { access, constants } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import type { Client, Deployment } from '@witan/client';
 import type { Sha256Hex } from '@witan/core';
-import {
-  approvalBytes,
-  isDealtTo,
-  shareHolders,
-  type ApprovalSubject,
-  type ValidatedManifest,
-} from '@witan/manifest';
+import { isDealtTo, shareHolders, type ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
 import { exists } from '../files.ts';
 import type { Printer } from '../output/printer.ts';
@@ -19,7 +13,8 @@ import { checkGiven, refuseTooFew, type ApprovalFile } from './given-approvals.t
 export interface UnsignedUpdate {
   readonly deployment: Deployment;
   readonly manifest: ValidatedManifest;
-  readonly subject: ApprovalSubject;
+  /** The bytes to sign. */
+  readonly content: Uint8Array;
   /** The owners whose keys were given. */
   readonly keys: readonly { readonly fingerprint: Sha256Hex }[];
   readonly given: readonly ApprovalFile[];
@@ -39,10 +34,10 @@ export async function rehearse(
   client: Pick<Client, 'checkManifest'>,
   update: UnsignedUpdate,
 ): Promise<void> {
-  const { deployment, manifest, subject, keys, given } = update;
+  const { deployment, manifest, content, keys, given } = update;
   const settled = deployment.kind === 'settled' ? deployment : undefined;
   const active = settled?.manifest ?? manifest;
-  checkGiven(given, approvalBytes(subject), active, settled === undefined);
+  checkGiven(given, content, active, settled === undefined);
   const approvals = given.map(({ approval }) => approval);
   const owners = [
     ...keys.map(({ fingerprint }) => fingerprint),

@@ -5,6 +5,8 @@ import {
   approvalRule,
   checkApproval,
   parseDetachedJws,
+  scopeOf,
+  signersLike,
   type Approval,
   type ValidatedManifest,
 } from '@witan/manifest';
@@ -61,14 +63,18 @@ export function checkGiven(
   isFirst: boolean,
 ): readonly GivenApproval[] {
   return read.map(({ path, approval }) => {
-    const rules = { active, isFirst, crypto: nodeCrypto };
+    const signers =
+      scopeOf({ approvals: [approval] }) === undefined
+        ? active
+        : signersLike(active, read[0]?.approval.ownerFingerprint);
+    const rules = { active: signers, isFirst, crypto: nodeCrypto };
     return { name: checkApproval(approval, content, rules, path).name, approval };
   });
 }
 
 /** @throws CliError CLI_THRESHOLD_NOT_MET if there are too few distinct owners */
 export function refuseTooFew(owners: readonly string[], active: Manifest): void {
-  const { threshold: expected } = approvalRule(active);
+  const { threshold: expected } = approvalRule(signersLike(active, owners[0]));
   const found = new Set(owners).size;
   if (found >= expected) return;
   const fields = { expected, found };

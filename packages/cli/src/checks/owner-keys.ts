@@ -3,6 +3,8 @@ import type { Sha256Hex } from '@witan/core';
 import {
   approvalRule,
   jwsAlgorithmOf,
+  signersLike,
+  withStatement,
   type Approval,
   type Owner,
   type ValidatedManifest,
@@ -22,6 +24,8 @@ export interface OwnerKey {
 export interface OwnerKeysFor {
   readonly action?: 'update' | 'membership';
   readonly othersFollow?: boolean;
+  /** Also accepts the deploy keys of one application, without any owner's key. */
+  readonly deployers?: boolean;
 }
 
 /** Lifetime of an approval that is sent immediately. */
@@ -33,9 +37,10 @@ const EXPIRES_SECONDS = 3600;
  */
 export function ownersOf(
   signers: readonly Signer[],
-  active: ValidatedManifest,
-  { action = 'update', othersFollow = false }: OwnerKeysFor = {},
+  manifest: ValidatedManifest,
+  { action = 'update', othersFollow = false, deployers = false }: OwnerKeysFor = {},
 ): readonly OwnerKey[] {
+  const active = deployers ? signersLike(manifest, signers[0]?.fingerprint) : manifest;
   const { role, threshold } = approvalRule(active, action);
   const keys = new Map<string, OwnerKey>();
   for (const signer of signers) {
@@ -75,7 +80,8 @@ export function approveWith(
     keys.map(async ({ fingerprint: owner, keyKind, signer }): Promise<Approval> => {
       const algorithm = jwsAlgorithmOf(keyKind);
       const header = { algorithm, expiresSeconds, owner, use: 'witan-approval+jws' } as const;
-      return { ownerFingerprint: owner, signature: await signer.sign(header, content) };
+      const signature = withStatement(await signer.sign(header, content), content);
+      return { ownerFingerprint: owner, signature };
     }),
   );
 }

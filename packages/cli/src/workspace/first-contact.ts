@@ -7,7 +7,17 @@ import { ClientError, memoryFloorStore, type Client } from '@witan/client';
 import type { ClusterId } from '@witan/core';
 import { developmentRootsOf } from '@witan/evidence';
 import { nodeCrypto } from '@witan/keys';
-import { countApprovals, type ValidatedManifest } from '@witan/manifest';
+import {
+  countApprovals,
+  authorityOf,
+  isJwsValid,
+  parseDetachedJws,
+  statementBytes,
+  statementIn,
+  type ValidatedManifest,
+  type Owner,
+  type Transition,
+} from '@witan/manifest';
 import { requireVerified } from '../trust/trust.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
@@ -124,7 +134,7 @@ async function approvedState(
   const owners = manifests
     .flatMap((one) => one.owners)
     .filter(({ fingerprint }) => fingerprints.includes(fingerprint));
-  if (!start || countApprovals({ owners, threshold: 1 }, last, nodeCrypto) === 0) return undefined;
+  if (!start || !vouchesFor(owners, last, start)) return undefined;
   const { clusterId } = last;
   if (last === transitions.at(-1)) return { clusterId, manifest: start };
   try {
@@ -134,4 +144,22 @@ async function approvedState(
       return undefined;
     throw error;
   }
+}
+
+/** A scoped approval signs the owners, the Coordinators and the anchor instead of the manifest. */
+function vouchesFor(
+  owners: readonly Owner[],
+  last: Transition,
+  manifest: ValidatedManifest,
+): boolean {
+  const statement = statementIn(last);
+  if (statement === undefined)
+    return countApprovals({ owners, threshold: 1 }, last, nodeCrypto) > 0;
+  if (statement.anchor >= last.generation) return false;
+  const [{ clusterId, epoch }, authority] = [last, authorityOf(manifest, nodeCrypto)];
+  const content = statementBytes({ ...statement, clusterId, epoch, authority });
+  return last.approvals.some(({ signature }) => {
+    const jws = parseDetachedJws(signature);
+    return jws !== undefined && owners.some((one) => isJwsValid(jws, one, content, nodeCrypto));
+  });
 }

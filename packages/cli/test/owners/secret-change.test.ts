@@ -7,7 +7,7 @@ import { secretsChange } from '../../src/approvals/change.ts';
 const DIGEST = sha256Hex('a'.repeat(64));
 
 it('sets no value in a cluster whose manifest may be outdated (I12)', () => {
-  const place = { clusterId: DIGEST, epoch: 2, transitionHash: DIGEST };
+  const place = { clusterId: DIGEST, epoch: 2, scopes: { basis: DIGEST } };
   const confirmed = {
     ...place,
     manifest: { workloads: new Map() },

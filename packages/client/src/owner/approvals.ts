@@ -26,6 +26,7 @@ import type { Attempt } from '../connection/connector.ts';
 import { checkListed, type AppraisalSettings } from '../trust/coordinator-verifier.ts';
 import { ClientError } from '../errors.ts';
 import { digestFromWire, plainText, read as readPart, transitionFromWire } from '../wire.ts';
+import { signedParts } from './set-manifest.ts';
 
 /** The change that an owner approves. The SDK takes a parsed manifest, and slots as strings. */
 export type ApprovedAction =
@@ -72,6 +73,8 @@ export interface PendingChange {
         readonly digest: Sha256Hex;
         /** Present if requested. Its digest was verified. */
         readonly manifest?: Uint8Array;
+        /** Set if only this scope is signed. The rest is as in the active manifest. */
+        readonly scope?: string;
       }
     | { readonly kind: 'slots'; readonly number: number; readonly slots: readonly string[] }
     /** A rotation step, described in words. */
@@ -120,7 +123,7 @@ export async function sendApproval(
     { timeoutMs },
   );
   if (wire.inEffect && action.kind === 'manifest') {
-    checkEffect(wire, request, action.manifest.digest, settings);
+    checkEffect(wire, request, action.manifest, settings);
   }
   return {
     proposal: digestFromWire('proposal', wire.proposal),
@@ -141,15 +144,14 @@ async function toSend(action: ApprovedAction): Promise<ProposedAction> {
 function checkEffect(
   wire: ApproveResponse,
   request: ApproveRequest,
-  manifestDigest: Sha256Hex,
+  manifest: ValidatedManifest,
   { crypto }: AppraisalSettings,
 ): void {
   const signed = transitionFromWire(wire.transition);
   const { transition } = signed;
   const pairs: readonly (readonly [string, string, string])[] = [
     ['cluster id', request.clusterId, transition.clusterId],
-    ['manifest digest', manifestDigest, transition.manifestDigest],
-    ['previous transition', request.previousTransition, transition.previous],
+    ...signedParts({ ...request, manifest, approvals: [request.approval] }, transition),
   ];
   for (const [part, expected, found] of pairs) {
     if (expected === found) continue;
@@ -259,6 +261,7 @@ function actionFromWire(wire: WireProposal): PendingChange['action'] {
     kind: 'manifest',
     digest: digestFromWire('manifest digest', wire.manifestDigest),
     ...(manifest.byteLength === 0 ? {} : { manifest }),
+    ...(wire.scope !== '' && { scope: plain(wire.scope) }),
   };
 }
 

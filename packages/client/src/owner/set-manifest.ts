@@ -4,12 +4,15 @@ import {
   encodeAttachments,
   isTransitionSignatureValid,
   transitionHash,
+  statementIn,
+  scopesAt,
   type Approval,
   type Attachments,
   type HighWaterMark,
   type RecoveryHeader,
   type SignedTransition,
   type ValidatedManifest,
+  type Transition,
 } from '@witan/manifest';
 import { UserService } from '@witan/protocol';
 import { approvalMessage, packManifest, RemoteError } from '@witan/transport';
@@ -21,6 +24,7 @@ import { isSimulated } from '../responses/deployment.ts';
 import { ClientError } from '../errors.ts';
 import { recoveryHeaderFromWire } from '../responses/recovery-shares.ts';
 import { markFromWire, transitionFromWire } from '../wire.ts';
+import type { SeenManifest } from '../responses/to-record.ts';
 
 /** A manifest change and its approvals. */
 export interface SetManifestRequest {
@@ -30,7 +34,7 @@ export interface SetManifestRequest {
   readonly manifest: ValidatedManifest;
   /** The content of the manifest's revisions that the cluster does not have yet. */
   readonly attachments?: Attachments | undefined;
-  /** Signatures over `approvalBytes` of exactly this change. */
+  /** Signatures over `approvalBytes` of exactly this change, or scoped approvals. */
   readonly approvals: readonly Approval[];
 }
 
@@ -104,6 +108,16 @@ export async function sendManifest(
   };
 }
 
+/** The manifest to store. After a scoped update, only `getDeployment` tells the merged one. */
+export function seenAfter(
+  request: SetManifestRequest,
+  result: SetManifestResult,
+): SeenManifest | undefined {
+  if (statementIn(request) !== undefined) return undefined;
+  const anchor = { ...result.transition.transition, transitionHash: result.transitionHash };
+  return { mark: result.mark, manifest: request.manifest, scopes: scopesAt(anchor) };
+}
+
 /** A manifest that is not fully approved yet. */
 export interface CheckManifestRequest extends Pick<SetManifestRequest, 'manifest' | 'approvals'> {
   /** Fingerprints of all owners who will approve; empty if that is not known. */
@@ -143,8 +157,7 @@ function checkTransition(
   const { transition } = signed;
   const pairs: readonly (readonly [string, string, string])[] = [
     ['cluster id', request.clusterId, transition.clusterId],
-    ['manifest digest', request.manifest.digest, transition.manifestDigest],
-    ['previous transition', request.previousTransition, transition.previous],
+    ...signedParts(request, transition),
     ['approvals', ownersOf(request.approvals), ownersOf(transition.approvals)],
   ];
   for (const [part, expected, found] of pairs) {
@@ -159,6 +172,20 @@ function checkTransition(
     };
     throw new ClientError('CLIENT_TRANSITION_INVALID', fields);
   }
+}
+
+/** What was signed, and what the transition has instead. The leader merges a scoped update. */
+export function signedParts(
+  request: Pick<SetManifestRequest, 'manifest' | 'previousTransition' | 'approvals'>,
+  transition: Transition,
+): readonly (readonly [string, string, string])[] {
+  const statement = statementIn(request);
+  if (statement !== undefined)
+    return [['scope', JSON.stringify(statement), JSON.stringify(statementIn(transition) ?? {})]];
+  return [
+    ['manifest digest', request.manifest.digest, transition.manifestDigest],
+    ['previous transition', request.previousTransition, transition.previous],
+  ];
 }
 
 function ownersOf(approvals: readonly Approval[]): string {

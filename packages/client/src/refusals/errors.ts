@@ -102,6 +102,11 @@ const COORDINATOR_ERRORS = {
   ROTATION_SEED_NEEDED:
     'keys in use still derive from the previous seed; first rotate those that witan rotate status lists',
   ROTATION_SEED_CANDIDATE_KNOWN: 'another seed is already prepared; check witan rotate status',
+  // Deploy keys
+  DEPLOYER_LIMIT_REACHED:
+    "the application's deploy keys have reached a limit; wait, keep fewer revisions, or ask the owners",
+  DEPLOYERS_ON_HOLD:
+    "the application's deploy keys must wait for the owners; see witan approvals, or ask the owners",
   // Secrets and volumes
   SECRET_NOT_SET:
     'the secret has no value; check its name with witan secret list, or set it with witan secret set',

@@ -7,11 +7,14 @@ import {
   NO_TRANSITION,
   parseKnownPart,
   parseManifest,
+  decodeScopes,
+  scopesAt,
   type HighWaterMark,
   type MeshCaPolicy,
   type RecoveryHeader,
   type SeenRecovery,
   type ValidatedManifest,
+  type Scopes,
 } from '@witan/manifest';
 import type { Crypto } from '@witan/core';
 import { UserService, type GetDeploymentResponse } from '@witan/protocol';
@@ -23,7 +26,7 @@ import { ClientError } from '../errors.ts';
 import { checkNewestRecovery } from './recoveries.ts';
 import { rootLinksFromWire, type RootLink } from '../trust/root-links.ts';
 import { recoveryHeaderFromWire } from './recovery-shares.ts';
-import { clusterIdFromWire, digestFromWire, epochFromWire, markFromWire } from '../wire.ts';
+import { clusterIdFromWire, digestFromWire, epochFromWire, markFromWire, read } from '../wire.ts';
 
 /** The replica that answered. */
 export interface AnsweringReplica {
@@ -68,6 +71,8 @@ export interface SettledDeployment extends DeploymentBase {
   readonly historyPublicKey: Uint8Array;
   readonly mark: HighWaterMark;
   readonly transitionHash: Sha256Hex;
+  /** The transitions that scoped approvals build on. */
+  readonly scopes: Scopes;
   /** The recovery that began the epoch; absent in the first one (I7). */
   readonly recovery?: SeenRecovery;
   /** Present if that recovery's manifest may be outdated, until owners confirm it (I12). */
@@ -136,6 +141,8 @@ export async function fetchDeployment(
     historyPublicKey: answer.historyPublicKey,
     mark,
     transitionHash: mark.transitionHash,
+    scopes:
+      answer.scopes.length > 0 ? read('scopes', () => decodeScopes(answer.scopes)) : scopesAt(mark),
     ...(recovery === undefined ? {} : { recovery }),
     ...(answer.meshCaIsStable && { meshCaIsStable: true }),
     ...(answer.meshCaLostRecords && { meshCaLostRecords: true }),

@@ -1,6 +1,11 @@
 /** Builds the record that a client saves after an operation. */
 import { isDeepStrictEqual } from 'node:util';
-import type { HighWaterMark, ValidatedManifest } from '@witan/manifest';
+import {
+  REVISIONS_SINCE,
+  type HighWaterMark,
+  type ValidatedManifest,
+  type Scopes,
+} from '@witan/manifest';
 import type { Expectations } from '../options.ts';
 import type { CheckedState } from './response-guard.ts';
 import type { PinnedDeployment } from '../store/store.ts';
@@ -9,6 +14,7 @@ import type { PinnedDeployment } from '../store/store.ts';
 export interface SeenManifest {
   readonly manifest: ValidatedManifest;
   readonly mark: HighWaterMark;
+  readonly scopes?: Scopes;
 }
 
 /** What the client knows after an operation. */
@@ -33,6 +39,10 @@ export function recordOf(
   const isSame = isDeepStrictEqual([floor, recovery], [stored?.floor, stored?.recovery]);
   if (isSame && seen === undefined && root === undefined) return undefined;
   const recovered = states.findLast(({ mark }) => mark.mark.epoch === floor.epoch)?.recovered;
+  const { anchor } = seen?.scopes ?? {};
+  const mayBeScoped =
+    (seen?.manifest.stateVersion ?? 0) >= REVISIONS_SINCE ||
+    anchor?.generation !== floor.generation;
   return {
     clusterId: floor.clusterId,
     rootCertificate,
@@ -45,6 +55,7 @@ export function recordOf(
       ...(seen?.mark.generation === floor.generation ? [] : ['manifest' as const]),
       ...(root === undefined ? ['rootCertificate' as const] : []),
     ],
+    ...(anchor && mayBeScoped && { anchor }),
     ...(formerHistoryKeys && { formerHistoryKeys }),
     ...(recovery && { recovery }),
     ...(recovered && { recovered }),

@@ -15,7 +15,7 @@ import {
   type JsonFields,
   type JsonProblem,
 } from '@witan/core';
-import type { SeenRecovery, TreeHead } from '@witan/manifest';
+import type { SeenRecovery, TreeHead, Scopes } from '@witan/manifest';
 import { ClientError } from '../errors.ts';
 import type { PinnedDeployment } from './store.ts';
 import { partFromJson, partToJson } from './verified-part.ts';
@@ -43,6 +43,7 @@ export function encodeRecord(deployment: PinnedDeployment): Uint8Array {
     ...(recovery === undefined ? {} : { recovery: { epoch: recovery.epoch, hash: recovery.hash } }),
     ...(log === undefined ? {} : { log: { size: log.size, root: toHex(log.root) } }),
     ...(verified === undefined ? {} : { verified: partToJson(verified) }),
+    anchor: deployment.anchor,
     endpoints: deployment.endpoints,
     rootCertificate: toBase64(deployment.rootCertificate),
     historyPublicKey: toBase64(deployment.historyPublicKey),
@@ -68,6 +69,7 @@ export function decodeRecord(bytes: Uint8Array, file: string): PinnedDeployment 
     const floor = record.field('floor').object();
     const recovery = record.optional('recovery')?.object();
     const log = record.optional('log')?.object();
+    const anchor = record.optional('anchor')?.object();
     const part = record.optional('verified')?.object();
     const verified = part && partFromJson(part);
     const formerHistoryKeys = record.optional('formerHistoryKeys');
@@ -83,6 +85,7 @@ export function decodeRecord(bytes: Uint8Array, file: string): PinnedDeployment 
       ...(recovery === undefined ? {} : { recovery: recoveryOf(recovery) }),
       ...(log === undefined ? {} : { log: logOf(log) }),
       ...(verified === undefined ? {} : { verified }),
+      ...(anchor && { anchor: anchorOf(anchor) }),
       endpoints: textsOf(record.field('endpoints')),
       rootCertificate: bytesIn(record, 'rootCertificate'),
       historyPublicKey: bytesIn(record, 'historyPublicKey'),
@@ -108,6 +111,14 @@ export function decodeRecord(bytes: Uint8Array, file: string): PinnedDeployment 
 function recoveryOf(recovery: JsonFields): SeenRecovery {
   const hash = sha256Hex(recovery.field('hash').string());
   return { epoch: epoch(numberIn(recovery, 'epoch')), hash };
+}
+
+function anchorOf(anchor: JsonFields): Scopes['anchor'] {
+  return {
+    generation: numberIn(anchor, 'generation'),
+    transitionHash: sha256Hex(anchor.field('transitionHash').string()),
+    epoch: numberIn(anchor, 'epoch'),
+  };
 }
 
 function logOf(log: JsonFields): TreeHead {

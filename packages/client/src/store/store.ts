@@ -11,6 +11,7 @@ import {
   type SeenRecovery,
   type TreeHead,
   type VerifiedRecoveries,
+  type Scopes,
 } from '@witan/manifest';
 import { ClientError } from '../errors.ts';
 import { refuseBelow } from '../trust/refuse-below.ts';
@@ -39,6 +40,8 @@ export interface PinnedDeployment {
   /** Set if the floor has passed the generation of `manifest`. */
   readonly hasOlderManifest?: true;
   readonly floor: Floor;
+  /** What new pods measure instead of the floor, which a deployer may have signed. */
+  readonly anchor?: Scopes['anchor'];
   /** The newest full recovery that was seen; absent in the first epoch (I7). */
   readonly recovery?: SeenRecovery;
   /** The head of the audit log that was verified last (I6). */
@@ -167,8 +170,19 @@ export function recordsToWrite(
   const isCurrent = [own, unseen.includes('manifest') ? undefined : given].some(
     (one) => one?.floor.transitionHash === record.floor.transitionHash && !one.hasOlderManifest,
   );
-  const { hasOlderManifest: _older, ...rest } = record;
-  return [{ ...rest, endpoints, ...(!isCurrent && { hasOlderManifest: true }) }, ...losers];
+  const { hasOlderManifest: _older, anchor: _anchor, ...rest } = record;
+  // The anchor belongs to the manifest that is kept.
+  const isGiven = !unseen.includes('manifest') && record.manifest === given.manifest;
+  const anchor = (isGiven ? given : own)?.anchor;
+  return [
+    {
+      ...rest,
+      ...(anchor && { anchor }),
+      endpoints,
+      ...(!isCurrent && { hasOlderManifest: true }),
+    },
+    ...losers,
+  ];
 }
 
 function checkAnchors(stored: PinnedDeployment, offered: PinnedDeployment): void {

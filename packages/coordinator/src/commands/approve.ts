@@ -4,13 +4,13 @@
  * leader prepares the command again.
  */
 import type { Clock, Crypto, Sha256Hex } from '@witan/core';
-import type { Approval } from '@witan/manifest';
+import type { Approval, ParseManifest } from '@witan/manifest';
 import {
   commandTypeFor,
-  contentOf,
   liveApprovals,
-  neededFor,
   proposalId,
+  claimedContent,
+  tally,
   type ApprovedRequest,
   type ProposedAction,
   type RequestKey,
@@ -32,17 +32,22 @@ export interface ApproveOperation {
 export function completedBy(
   { action, approval, previousTransition, requestKey }: ApproveOperation,
   view: StateMachine,
-  { crypto, clock }: { readonly crypto: Crypto; readonly clock: Clock },
+  {
+    crypto,
+    clock,
+    parseManifest: parse,
+  }: Readonly<{ crypto: Crypto; clock: Clock; parseManifest: ParseManifest }>,
 ): Operation | undefined {
-  if (previousTransition !== view.head) return undefined;
-  const needed = neededFor(view, action);
-  const id = proposalId(contentOf(view, action, crypto), crypto);
+  if (![view.head, view.scopes.basis].includes(previousTransition)) return undefined;
+  const signed = { previousTransition, approvals: [approval] };
+  const id = proposalId(claimedContent(view, action, signed, crypto), crypto);
   const pending = view.proposals.find((proposal) => proposal.id === id);
   const nowMs = clock.now();
   const others = (pending === undefined ? [] : liveApprovals(pending, nowMs)).filter(
     ({ ownerFingerprint }) => ownerFingerprint !== approval.ownerFingerprint,
   );
-  const approvals = [...others, approval];
+  const [signer, all] = [approval.ownerFingerprint, [...others, approval]];
+  const { counted: approvals, needed } = tally(action, signer, all, { view, parse });
   if (needed === 0 || approvals.length < needed) return undefined;
   return operationFor(action, { requestKey, previousTransition, approvals });
 }

@@ -1,7 +1,7 @@
 /** On the leader, turns an operation into a log command, and its outcome into a result. */
 import type { Clock, Crypto, Secret } from '@witan/core';
 import { nodeRandom, seedFromBytes } from '@witan/keys';
-import type { FirstOwners, ParseManifest } from '@witan/manifest';
+import { deployerOf, type FirstOwners, type ParseManifest } from '@witan/manifest';
 import { decodeSeeds, type Cluster, type CommandOutcome, type NextManifest } from '@witan/replica';
 import {
   ISSUED_MAX,
@@ -15,9 +15,18 @@ import type { Operation } from './operations.ts';
 import { parseInTurns } from './parse-in-turns.ts';
 import { prepareOperation, type Prepared } from './prepare.ts';
 import { seedOf } from './seed-parts.ts';
+import { approvalsIn, rebased } from './rebase.ts';
 
 /** Timeout for a quorum to confirm the state behind a refusal. */
 const CONFIRM_MS = 5_000;
+
+const UNCONFIRMED: CommandResult = {
+  kind: 'refused',
+  code: 'DEPLOYERS_ON_HOLD',
+  path: 'recovery',
+  expected: 'witan cluster confirm',
+  found: 'a recovery without the owners',
+};
 
 export interface LeaderCommandsOptions {
   readonly crypto: Crypto;
@@ -28,6 +37,7 @@ export interface LeaderCommandsOptions {
 
 /** Cluster state that the leader needs to prepare a command. */
 export interface Leader extends Pick<Cluster, 'state' | 'seeds'> {
+  readonly isUnconfirmed?: boolean;
   readonly engine: Pick<Cluster['engine'], 'readBarrier'>;
   readonly versions: Pick<Cluster['versions'], 'require'>;
 }
@@ -39,7 +49,13 @@ export class LeaderCommands {
     this.#options = options;
   }
 
-  async prepare(cluster: Leader, operation: Operation): Promise<Prepared> {
+  async prepare(cluster: Leader, given: Operation): Promise<Prepared> {
+    const { machine } = cluster.state;
+    const [signer] = approvalsIn(given).approvals;
+    // The host may have restored a manifest whose deployers have been removed since (I12).
+    if (cluster.isUnconfirmed === true && deployerOf(machine.manifest, signer?.ownerFingerprint))
+      return { kind: 'answer', index: machine.appliedIndex, result: UNCONFIRMED };
+    const operation = await rebased(given, machine, this.#options.parseManifest);
     const manifest = manifestIn(operation);
     // The request may have been forwarded by another replica. The parser caches the result.
     const { parseManifest } = this.#options;

@@ -67,13 +67,13 @@ export async function attest(
   const { nonce, tee } = await claimsOf(context, scope, 'challenge', ticket);
   const attestation = parseAttest(await readBody(), tee);
   if (attestation.nonce !== nonce) throw sessionInvalid();
-  const { workload, validUntilMs } = await appraise(context, scope, attestation).catch(
+  const { workloads, validUntilMs } = await appraise(context, scope, attestation).catch(
     (error: unknown) => {
       const isMalformed = error instanceof CodedError && !(error instanceof PublicError);
       throw isMalformed ? evidenceRefused(describeError(error)) : error;
     },
   );
-  const claims = { sub: workload, 'tee-pubkey': attestation.key };
+  const claims = { sub: workloads.join(' '), 'tee-pubkey': attestation.key };
   const expiresMs = Math.min(context.clock.now() + TICKET_MS, validUntilMs);
   return issueTicket(scope.key, 'token', claims, expiresMs);
 }
@@ -85,11 +85,16 @@ export async function release(
   name: string,
 ): Promise<{ readonly workload: string; readonly version: number; readonly jwe: GuestJwe }> {
   const scope = await currentScope(context);
-  const { sub: workload, 'tee-pubkey': key } = await claimsOf(context, scope, 'token', token);
+  const { sub, 'tee-pubkey': key } = await claimsOf(context, scope, 'token', token);
   scope.checkUnchanged();
-  if (scope.manifest.workloads.get(workload)?.brokerSecrets.includes(name) !== true) {
+  const workload = sub
+    .split(' ')
+    .find((one) => scope.manifest.workloads.get(one)?.brokerSecrets.includes(name));
+  if (workload === undefined) {
     const message = "the secret is not in the workload's brokerSecrets; update the manifest";
-    throw new PublicError('PERMISSION_DENIED', 'KEY_BROKER_NOT_GRANTED', message, { workload });
+    throw new PublicError('PERMISSION_DENIED', 'KEY_BROKER_NOT_GRANTED', message, {
+      workload: sub,
+    });
   }
   const { value, version } = clusterOf(context).state.machine.secrets.get(name);
   if (value === undefined) {
@@ -136,25 +141,36 @@ async function appraise(
   { rules }: ServiceContext,
   { manifest, checkUnchanged }: Scope,
   { evidence, reportData, gpus }: Attestation,
-): Promise<{ readonly workload: string; readonly validUntilMs: number }> {
+): Promise<{ readonly workloads: readonly string[]; readonly validUntilMs: number }> {
   const complete = await rules.complete(evidence, 'key-broker');
   checkUnchanged();
   const verdict = rules.appraiseWorkload(complete, reportData);
   if (!verdict.ok) throw evidenceRefused(verdict.detail);
   const matching = verdict.claims.kind === 'workload' ? verdict.claims.workloads : [];
-  const [workload, other] = matching.filter(
+  const candidates = matching.filter(
     (name) => (manifest.workloads.get(name)?.brokerSecrets.length ?? 0) > 0,
   );
-  if (workload === undefined) throw evidenceRefused('the workload has no brokerSecrets');
-  // The protocol gives a guest no way to choose.
-  if (other !== undefined) throw evidenceRefused(`it matches both ${workload} and ${other}`);
-  const entries = verdict.claims.kind === 'workload' && verdict.claims.gpuEntries?.get(workload);
-  if (entries) {
-    await rules.gpus.require(workload, entries, gpus).catch((error: unknown) => {
-      throw error instanceof PublicError ? evidenceRefused(describeError(error)) : error;
-    });
+  // Each application is judged alone, or its deployers could stop another by listing its digest.
+  const groups = Map.groupBy(candidates, (name) => manifest.workloads.get(name)?.application);
+  const accepted: string[] = [];
+  let reason = 'the workload has no brokerSecrets';
+  for (const [workload = '', other] of groups.values()) {
+    // The protocol gives a guest no way to choose.
+    if (other !== undefined) {
+      reason = `it matches both ${workload} and ${other}`;
+      continue;
+    }
+    const entries = verdict.claims.kind === 'workload' && verdict.claims.gpuEntries?.get(workload);
+    try {
+      if (entries) await rules.gpus.require(workload, entries, gpus);
+      accepted.push(workload);
+    } catch (error) {
+      if (!(error instanceof PublicError)) throw error;
+      reason = describeError(error);
+    }
   }
-  return { workload, validUntilMs: verdict.validUntilMs };
+  if (accepted.length === 0) throw evidenceRefused(reason);
+  return { workloads: accepted, validUntilMs: verdict.validUntilMs };
 }
 
 /** The reason is only logged, as on an attested channel. */

@@ -1,5 +1,5 @@
 /** Approvals of one scope of the manifest, by the owners or by an application's deployers. */
-import { bytesEqual, utf8, type Crypto, type Sha256Hex } from '@witan/core';
+import { bytesEqual, utf8, field, type Crypto, type Sha256Hex } from '@witan/core';
 import { deployerOf } from '../document/deployers.ts';
 import { identityOf } from '../document/json.ts';
 import { areInOtherNamespaces, newOverlaps } from '../document/overlaps.ts';
@@ -11,6 +11,8 @@ import { ManifestError } from '../errors.ts';
 import type { Approval, ApprovalRules } from './approvals.ts';
 import { parseDetachedJws } from './jws.ts';
 import type { ScopeStatement } from './statement.ts';
+import { SCOPE_BASES_MAX } from '../limits.ts';
+import { decodeRecord } from '../records.ts';
 
 /** The transitions that scoped approvals build on. */
 export interface Scopes {
@@ -20,6 +22,48 @@ export interface Scopes {
   readonly basis: Sha256Hex;
   /** Hash of the last transition of each application that has changed since the basis. */
   readonly bases: ReadonlyMap<string, Sha256Hex>;
+}
+
+const BASES = field.list(
+  SCOPE_BASES_MAX,
+  field.struct<{ scope: string; base: Sha256Hex }>({ scope: field.text(63), base: field.digest }),
+);
+
+/** The canonical encoding of `Scopes`. */
+export const SCOPES_FIELDS: field.Fields<Scopes> = {
+  anchor: field.struct<Scopes['anchor']>({
+    generation: field.u64,
+    transitionHash: field.digest,
+    epoch: field.u64,
+  }),
+  basis: field.digest,
+  bases: {
+    write: (writer, all) =>
+      BASES.write(
+        writer,
+        [...all].map(([scope, base]) => ({ scope, base })),
+      ),
+    read: (reader) => new Map(BASES.read(reader).map(({ scope, base }) => [scope, base])),
+  },
+};
+
+export function encodeScopes(scopes: Scopes): Uint8Array {
+  return field.encode(field.struct<Scopes>(SCOPES_FIELDS), scopes);
+}
+
+/** @throws ManifestError RECORD_MALFORMED */
+export function decodeScopes(bytes: Uint8Array): Scopes {
+  return decodeRecord(
+    'scopes',
+    bytes,
+    SCOPE_BASES_MAX * 128,
+    field.struct<Scopes>(SCOPES_FIELDS).read,
+  );
+}
+
+/** The scopes of a state whose newest transition is signed as a whole. */
+export function scopesAt({ generation, transitionHash, epoch }: Scopes['anchor']): Scopes {
+  return { anchor: { generation, transitionHash, epoch }, basis: transitionHash, bases: new Map() };
 }
 
 /** The state that a scoped change applies to. */

@@ -52,7 +52,7 @@ export function changedFields(
 function platformsOf({ referenceTexts }: Workload): string {
   const texts = referenceTexts.map((text) => {
     const fields = Object.entries(JSON.parse(text) as object);
-    return JSON.stringify(fields.filter(([name]) => !INITDATA_FIELDS.includes(name)));
+    return JSON.stringify(fields.map((one) => (INITDATA_FIELDS.includes(one[0]) ? one[0] : one)));
   });
   return [...new Set(texts)].toSorted().join();
 }

@@ -34,6 +34,8 @@ import type { StateView } from './view.ts';
 import { VolumeTable } from './tables/volume-table.ts';
 import { LAST_APPROVED } from './tables/last-approved.ts';
 import { REMOVALS } from './tables/removal-table.ts';
+import { SCOPES } from './tables/scopes.ts';
+import { DEPLOYER_RATES } from './deployers/rate.ts';
 
 /** The snapshot format with imported secrets, and a flag for the volume table. */
 const SNAPSHOT_VERSION_SECRETS = 10;
@@ -110,7 +112,15 @@ function* readParts(
     throw new StateMachineError('STATE_VERSION_UNKNOWN', fields);
   }
   const known = COMMAND_TYPES.flatMap(({ section }) => section ?? []);
-  yield* sections.read(reader, [REVISIONS, REMOVALS, LAST_APPROVED, AUDIT_ARCHIVE, ...known]);
+  yield* sections.read(reader, [
+    REVISIONS,
+    REMOVALS,
+    LAST_APPROVED,
+    AUDIT_ARCHIVE,
+    SCOPES,
+    DEPLOYER_RATES,
+    ...known,
+  ]);
   sections.table(VOLUMES).forgottenUpTo = sections.get(FORGOTTEN_VOLUMES) ?? 0;
   return { ...parts, versions, sections };
 }

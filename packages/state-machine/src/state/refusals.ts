@@ -45,6 +45,10 @@ export type StateRefusalCode =
   | 'MEMBER_VERSION_TOO_OLD'
   /** After the change, too few running voters would be left. */
   | 'QUORUM_WOULD_BE_LOST'
+  /** An application's deployers have used up their rate or their share of a size limit. */
+  | 'DEPLOYER_LIMIT_REACHED'
+  /** The deployers have to wait for the owners. */
+  | 'DEPLOYERS_ON_HOLD'
   /** An owner has withdrawn this approval. */
   | 'APPROVAL_WITHDRAWN';
 

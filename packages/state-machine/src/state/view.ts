@@ -6,6 +6,7 @@ import type {
   SignedRecovery,
   SignedTransition,
   ValidatedManifest,
+  Scopes,
 } from '@witan/manifest';
 import type { AuditLogView } from './tables/audit-log.ts';
 import type { UnrenewedView } from './tables/unrenewed-certificates.ts';
@@ -69,6 +70,8 @@ export interface StateView {
   readonly generation: Generation;
   /** Hash of the latest transition; `NO_TRANSITION` before the first. */
   readonly head: Sha256Hex;
+  /** The transitions that scoped approvals build on. */
+  readonly scopes: Scopes;
   /** Whether another manifest needs the state version that prunes the history. */
   readonly needsPruning: boolean;
   /** The retained history, ascending. Find a generation with `transitionAt`. */

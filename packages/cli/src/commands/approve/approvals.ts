@@ -1,7 +1,7 @@
 /** `witan approvals`: lists pending changes, their approvals, missing owners and expiry times. */
 import type { PendingChange } from '@witan/client';
 import { sha256Hex } from '@witan/core';
-import { approvalRule, changeTypeOf, type ValidatedManifest } from '@witan/manifest';
+import { approvalRule, changeTypeOf, deployerOf, type ValidatedManifest } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { writeOutput } from '../../files.ts';
@@ -77,7 +77,9 @@ export function describeChange(
   const nowMs = Date.now();
   const nameOf = (fingerprint: string): string =>
     manifest.owners.find((owner) => owner.fingerprint === fingerprint)?.name ?? fingerprint;
-  const given = change.approvals.map(({ owner, expiresMs }) => ({
+  const asked = change.approvals.flatMap(({ owner }) => deployerOf(manifest, owner) ?? []);
+  const ofOwners = change.approvals.filter(({ owner }) => !deployerOf(manifest, owner));
+  const given = ofOwners.map(({ owner, expiresMs }) => ({
     owner: nameOf(owner),
     expires: new Date(expiresMs).toISOString(),
     expired: expiresMs < nowMs,
@@ -94,6 +96,7 @@ export function describeChange(
     ({ owner, expires, expired }) =>
       `  approved   ${owner}, ${expired ? 'expired' : 'until'} ${expires}\n`,
   );
+  lines.push(...asked.map(({ application, key }) => `  deploy key ${application}/${key.name}\n`));
   return {
     what,
     count,

@@ -1,12 +1,24 @@
 /** `witan approve`: gives or withdraws one owner's approval of a change. */
 import type { Client, Deployment, PendingChange, SettledDeployment } from '@witan/client';
-import { sha256Hex, type Sha256Hex } from '@witan/core';
-import { expiryOf, NO_TRANSITION, revocationBytes, type ValidatedManifest } from '@witan/manifest';
+import { sha256Hex, toHex, type Sha256Hex } from '@witan/core';
+import {
+  expiryOf,
+  NO_TRANSITION,
+  revocationBytes,
+  changeTypeOf,
+  type ValidatedManifest,
+} from '@witan/manifest';
+import { nodeCrypto } from '@witan/keys';
 import { readManifestFile } from '../../manifests/manifest-file.ts';
 import { storeManifest } from '../../applications/history.ts';
 import { planFile, proposedPlan, type Plan } from '../../applications/plan.ts';
 import { refuseLockout } from '../../approvals/changes.ts';
-import { manifestChange, type Change } from '../../approvals/change.ts';
+import {
+  manifestChange,
+  isForDeployers,
+  updateChange,
+  type Change,
+} from '../../approvals/change.ts';
 import { reportGiven, reportPrepared, sendEach } from '../../approvals/one-by-one.ts';
 import { signAs, type SigningOptions } from '../../approvals/signing.ts';
 import { confirmRemoval, reviewOfPlan } from '../../approvals/submit.ts';
@@ -86,11 +98,11 @@ async function give(
   deployment: SettledDeployment,
   plan: Plan | undefined,
 ): Promise<void> {
-  const { clusterId, transitionHash: previousTransition, manifest: active } = deployment;
+  const { clusterId, manifest: active } = deployment;
   const change =
     plan === undefined
       ? await pendingChange(context, options, client, deployment)
-      : manifestChange({ clusterId, previousTransition }, plan.manifest, active);
+      : changeOfFile(options, deployment, plan.manifest);
   if (change.action.kind === 'manifest') {
     const { digest } = change.action.manifest;
     if (digest === active.digest) {
@@ -104,6 +116,19 @@ async function give(
     options,
     { client, deployment, active, ...(plan && { plan }) },
     change,
+  );
+}
+
+/** With --previous, owners sign that transition and the whole manifest. */
+function changeOfFile(
+  { previous }: ApproveOptions,
+  deployment: SettledDeployment,
+  manifest: Manifest,
+): Change {
+  return updateChange(
+    deployment,
+    manifest,
+    previous === undefined ? undefined : { scope: undefined },
   );
 }
 
@@ -130,6 +155,14 @@ async function pendingChange(
   const signer = { context, options, client, deployment, position };
   const change = action && (await pendingTypeOf(action).rebuild(action, signer));
   if (change?.proposal === wanted) return change;
+  if (change?.action.kind === 'secrets' || change?.action.kind === 'read') {
+    // Programs may sign a change on the newest transition instead of the basis.
+    const state = { ...position, slots: [] };
+    const type = changeTypeOf(change.action.kind);
+    const content = type.signedBytes(change.action, state, nodeCrypto);
+    if (toHex(nodeCrypto.hash('sha256', content)) === wanted)
+      return { ...change, previousTransition, content, proposal: wanted };
+  }
   throw unknownProposal(change?.proposal ?? wanted, changes);
 }
 
@@ -201,7 +234,8 @@ async function signAndSend(
   if (planned !== undefined) await confirmRemoval(target, planned);
   const { content, role: action } = change;
   const use = 'witan-approval+jws' as const;
-  const signed = await signAs(context, options, active, { content, use, action, summary });
+  const what = { content, use, action, summary, deployers: isForDeployers(change) };
+  const signed = await signAs(context, options, active, what);
   if (signed.kind === 'prepared') {
     reportPrepared(context, signed, change);
     return;
@@ -231,12 +265,13 @@ async function withdraw(
   deployment: SettledDeployment,
   manifest: Manifest | undefined,
 ): Promise<void> {
-  const { clusterId, transitionHash: previousTransition, manifest: active } = deployment;
+  const { clusterId, scopes, manifest: active } = deployment;
+  const previousTransition = scopes.basis;
   const place = { clusterId, previousTransition };
   const proposal =
     manifest === undefined
       ? sha256Hex(options.proposal ?? '')
-      : manifestChange(place, manifest, active).proposal;
+      : changeOfFile(options, deployment, manifest).proposal;
   const content = revocationBytes({ ...place, proposal });
   const summary =
     `Withdrawal of approvals in a Witan cluster.\n  cluster     ${clusterId}\n` +

@@ -9,6 +9,8 @@ import {
   secretChangeText,
   valuesSummary,
   volumeChangeOfText,
+  jsonOf,
+  withScope,
   type ChangeKind,
   type ChangePosition,
 } from '@witan/manifest';
@@ -16,13 +18,13 @@ import { refuseStranding } from '../../checks/stranded-pods.ts';
 import type { CommandContext } from '../../context.ts';
 import type { Output } from '../../output/printer.ts';
 import {
-  manifestChange,
   purgeChange,
   readChange,
   rotationChange,
   secretsChange,
   slotChange,
   volumeChange,
+  updateChange,
   type Change,
 } from '../../approvals/change.ts';
 import { parseStored } from '../../manifests/manifest-file.ts';
@@ -51,9 +53,17 @@ interface PendingType<Action> {
 
 const PENDING_TYPES: { readonly [Kind in ChangeKind]: PendingType<Pending<Kind>> } = {
   manifest: {
-    describe: ({ digest }) => ({ what: `manifest ${digest}`, json: { manifestDigest: digest } }),
-    rebuild: ({ manifest }, { position, deployment }) =>
-      manifest && manifestChange(position, parseStored(manifest), deployment.manifest),
+    describe: ({ digest, scope }) => ({
+      what: `manifest ${digest}${scope ? `, only ${scope}` : ''}`,
+      json: { manifestDigest: digest },
+    }),
+    rebuild({ manifest, scope }, { deployment }) {
+      if (manifest === undefined) return undefined;
+      const next = parseStored(manifest);
+      // Other applications may have changed between the two responses.
+      const merged = scope && withScope(jsonOf(deployment.manifest.bytes), jsonOf(manifest), scope);
+      return updateChange(deployment, merged ? parseStored(merged) : next, { scope });
+    },
   },
   slots: {
     describe: ({ slots, number }) => ({

@@ -100,7 +100,7 @@ export async function chooseBinding(
   if (!refuseRetired && isUnchanged()) return { ...chosen, settings };
   const cluster = await clusterWith(context, options, utf8(former.text), settings.clusterId);
   if (cluster !== undefined) {
-    const { generation, transitionHash, epoch } = cluster.floor;
+    const { generation, transitionHash, epoch } = cluster.anchor ?? cluster.floor;
     const checkpoint = { generation, transitionHash };
     return {
       settings: {

@@ -1,6 +1,13 @@
 /** The approval service: owners approve one by one, at any replica. */
 import { fromHex, toHex } from '@witan/core';
-import { changeTypeOf, expiryOf, REVISIONS_SINCE, type ChangeKind } from '@witan/manifest';
+import {
+  changeTypeOf,
+  expiryOf,
+  REVISIONS_SINCE,
+  deployerOf,
+  scopeOf,
+  type ChangeKind,
+} from '@witan/manifest';
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import {
   ApprovalService,
@@ -10,13 +17,19 @@ import {
 } from '@witan/protocol';
 import {
   commandTypeFor,
-  contentOf,
   isAccepted,
   neededFor,
   proposalId,
+  claimedContent,
   type Proposal,
 } from '@witan/state-machine';
-import { packManifest, serviceRegistration, type ServiceRegistration } from '@witan/transport';
+import {
+  packManifest,
+  serviceRegistration,
+  ConcurrencyLimiter,
+  type ServiceRegistration,
+  type CallContext,
+} from '@witan/transport';
 import type { ApproveOperation } from '../../commands/approve.ts';
 import type { PeerClaims } from '../../evidence/rules.ts';
 import { approveFromWire, withdrawFromWire } from '../../peers/operation-wire.ts';
@@ -27,9 +40,10 @@ import {
   publicly,
   READ_MS,
   WRITE_MS,
+  hostOf,
   type ServiceContext,
 } from '../context.ts';
-import { byApprovals } from './manifest-senders.ts';
+import { senderOf } from './manifest-senders.ts';
 import {
   acceptableAttachments,
   acceptableManifest,
@@ -38,6 +52,7 @@ import {
 } from './received-manifests.ts';
 import { acceptable, refusalOf } from '../refusals.ts';
 import { transitionToWire } from '../trust/signing.ts';
+import { mergedManifest } from '../../commands/rebase.ts';
 
 type View = Awaited<ReturnType<typeof currentView>>;
 
@@ -68,24 +83,42 @@ export function approvalService(context: ServiceContext): ServiceRegistration<Pe
       return { clusterId: clusterIdBytes(clusterOf(context)), isNew: result.isNew };
     },
 
-    getProposals: async (request) => {
+    getProposals: async (request, call) => {
       const view = await currentView(context);
       const cluster = clusterOf(context);
       const wanted = toHex(request.withManifestOf.subarray(0, 32));
-      const action = view.proposals.find(({ id }) => id === wanted)?.action;
-      const manifest =
-        action?.kind === 'manifest' ? await packManifest(action.manifest) : undefined;
+      const proposal = view.proposals.find(({ id }) => id === wanted);
+      const manifest = proposal && (await proposedManifest(context, view, proposal, call));
       return {
         clusterId: clusterIdBytes(cluster),
         transitionHash: fromHex(view.head),
         proposals: view.proposals.map((one) => ({
           ...proposalToWire(context, view, one),
-          ...(one.id === wanted && manifest !== undefined && { manifest }),
+          ...(one.id === wanted && manifest),
         })),
         ...(view.manifest === undefined ? {} : { highWaterMark: context.signing.mark(cluster) }),
       };
     },
   });
+}
+
+/** Anybody can ask for the manifest of a proposal, so callers take turns (I10). */
+const MERGES = new ConcurrencyLimiter(1, undefined, Infinity);
+
+/** The manifest that a proposal would set now. */
+async function proposedManifest(
+  { parseManifest, crypto }: ServiceContext,
+  view: View,
+  { action, approvals }: Proposal,
+  { peer, signal }: Pick<CallContext<PeerClaims>, 'peer' | 'signal'>,
+): Promise<{ manifest: Uint8Array; manifestDigest?: Uint8Array } | undefined> {
+  if (action.kind !== 'manifest') return undefined;
+  const scope = scopeOf({ approvals });
+  if (scope === undefined) return { manifest: await packManifest(action.manifest) };
+  const merge = () => mergedManifest(view, action.manifest, scope, parseManifest);
+  const bytes = await MERGES.run(hostOf(peer), signal, merge);
+  if (bytes === undefined) return undefined;
+  return { manifest: await packManifest(bytes), manifestDigest: crypto.hash('sha256', bytes) };
 }
 
 async function approve(
@@ -95,8 +128,10 @@ async function approve(
   const operation = await readApprove(context, request);
   const before = await currentView(context);
   const { action } = operation;
-  const proposal = proposalId(contentOf(before, action, context.crypto), context.crypto);
-  const needed = neededFor(before, action);
+  const signed = { ...operation, approvals: [operation.approval] };
+  const content = claimedContent(before, action, signed, context.crypto);
+  const proposal = proposalId(content, context.crypto);
+  const deployer = deployerOf(before.manifest, operation.approval.ownerFingerprint);
   const { index, result } = await publicly(context.writer.execute(operation, WRITE_MS));
   const cluster = clusterOf(context);
   await publicly(cluster.engine.waitApplied(index, { timeoutMs: READ_MS }));
@@ -104,13 +139,13 @@ async function approve(
   const common = {
     clusterId: clusterIdBytes(cluster),
     proposal: fromHex(proposal),
-    needed,
+    needed: deployer?.threshold ?? neededFor(before, action),
     historyPublicKey: view.historyPublicKey ?? new Uint8Array(0),
   };
   if (result.kind === 'approval-recorded') {
     context.counters.count('approvals_recorded');
-    const { count } = result;
-    return { ...common, count, highWaterMark: context.signing.mark(cluster) };
+    const { count, needed } = result;
+    return { ...common, count, needed, highWaterMark: context.signing.mark(cluster) };
   }
   const outcome = commandTypeFor(action).outcome(action, view, operation, context.crypto);
   if (outcome === undefined) throw refusalOf(result);
@@ -130,7 +165,7 @@ async function readApprove(
   if (action.kind === 'read' || action.kind === 'purge')
     refuseOlderLeader(context, REVISIONS_SINCE);
   if (action.kind !== 'manifest') return operation;
-  const checkSender = byApprovals(context, { ...operation, approvals: [operation.approval] });
+  const checkSender = await senderOf(context, { ...operation, approvals: [operation.approval] });
   const { bytes: manifest, digest } = await acceptableManifest(
     context,
     action.manifest,
@@ -157,6 +192,7 @@ function proposalToWire(
   return {
     ...(type.toListing?.(action, crypto) ?? { [action.kind]: type.toMessage(action) }),
     id: fromHex(id),
+    scope: scopeOf(proposal) ?? '',
     approvals,
     withdrawnBy: withdrawn.map(({ owner }) => fromHex(owner)),
     needed: neededFor(view, action),

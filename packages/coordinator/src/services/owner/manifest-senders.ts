@@ -3,13 +3,24 @@
  * whether parsing is worth the memory; the leader or the recovery makes the binding check.
  */
 import type { Secret, Sha256Hex } from '@witan/core';
-import { checkApprovals, countFirstApprovals, ManifestError, type Approval } from '@witan/manifest';
+import {
+  checkApprovals,
+  countFirstApprovals,
+  ManifestError,
+  checkApproval,
+  signersLike,
+  statementBytes,
+  statementIn,
+  TRANSITIONS_MAX,
+  TRANSITIONS_RESERVE,
+} from '@witan/manifest';
 import { ReplicaError } from '@witan/replica';
-import type { RequestKey } from '@witan/state-machine';
+import type { ApprovedRequest } from '@witan/state-machine';
 import { refuseFirstManifest } from '../../first-owners.ts';
 import { CollectedShares } from '../../recovery/collected-shares.ts';
 import { currentView, type ServiceContext } from '../context.ts';
-import { refusalOf } from '../refusals.ts';
+import { refusalOf, acceptable } from '../refusals.ts';
+import { strandedWorkloads } from '../peer/old-pods.ts';
 
 /**
  * Resolves with `unknown` where there are no owners to compare with, and rejects for a stranger.
@@ -18,15 +29,36 @@ import { refusalOf } from '../refusals.ts';
  */
 export type CheckSender = (digest: Sha256Hex) => Promise<'owner' | 'unknown'>;
 
-/** For an update or an approval. One owner's signature is enough. */
-export function byApprovals(
+/** Scoped approvals are checked at once, so no stranger takes a signer's turn at the leader. */
+export async function senderOf(
   context: ServiceContext,
-  request: {
-    readonly requestKey: RequestKey;
-    readonly previousTransition: Sha256Hex;
-    readonly approvals: readonly Approval[];
-  },
-): CheckSender {
+  request: ApprovedRequest,
+): Promise<CheckSender> {
+  const [statement, approval] = [statementIn(request), request.approvals[0]];
+  if (statement === undefined || approval === undefined) return byApprovals(context, request);
+  const view = await currentView(context);
+  const { manifest, clusterId, epoch, scopes, generation } = view;
+  if (manifest === undefined) return byApprovals(context, request);
+  const isRetry = view.resultOf(request.requestKey)?.kind === 'manifest-set';
+  const base = scopes.bases.get(statement.scope) ?? scopes.basis;
+  if (!isRetry && (statement.base !== base || statement.epoch !== epoch))
+    throw refusalOf({ kind: 'conflict', expected: base, found: statement.base });
+  const active = signersLike(manifest, approval.ownerFingerprint);
+  const check = { active, isFirst: false, crypto: context.crypto };
+  const content = statementBytes({ ...statement, clusterId });
+  acceptable(() => checkApproval(approval, content, check, 'approvals'));
+  // Owners need the last generations that released pods accept to replace those pods (I14).
+  const left = TRANSITIONS_MAX - generation;
+  if (!isRetry && active !== manifest && left >= 0 && left <= TRANSITIONS_RESERVE) {
+    const found = (await strandedWorkloads(context)()).join(', ');
+    const fields = { path: 'history', expected: 'no pods of 0.3.0 or earlier', found };
+    if (found !== '') throw refusalOf({ kind: 'refused', code: 'DEPLOYERS_ON_HOLD', ...fields });
+  }
+  return () => Promise.resolve('owner');
+}
+
+/** For an update or an approval. One owner's signature is enough. */
+export function byApprovals(context: ServiceContext, request: ApprovedRequest): CheckSender {
   const { previousTransition, approvals } = request;
   const { crypto, firstOwners } = context;
   return async (manifestDigest) => {

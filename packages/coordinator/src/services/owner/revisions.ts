@@ -8,15 +8,22 @@ import {
   checkSignature,
   decodeValueRefs,
   REVISIONS_SINCE,
+  deployerOf,
+  notForDeployers,
+  signersLike,
+  valuesName,
   type Access,
   type ValueRef,
 } from '@witan/manifest';
-import { RevisionService, type ReadValuesRequest } from '@witan/protocol';
+import { RevisionService, type ReadValuesRequest, type GetDocumentsRequest } from '@witan/protocol';
 import {
   findContent,
   findValue,
   isGranted,
   readNumber,
+  contentIn,
+  contentKnownTo,
+  secretsOwnedBy,
   type StateView,
 } from '@witan/state-machine';
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
@@ -38,20 +45,9 @@ export function revisionService(context: ServiceContext): ServiceRegistration<Pe
   const { crypto } = context;
   const marked = () => ({ highWaterMark: context.signing.mark(clusterOf(context)) });
   return serviceRegistration<typeof RevisionService, PeerClaims>(RevisionService, {
-    getDocuments: async ({ signature, digests }, { peer: { channelBinding } }) => {
+    getDocuments: async (request, { peer: { channelBinding } }) => {
       const view = await currentView(context);
-      const approval = acceptable(() => oneApproval(signature));
-      const owner = view.manifest?.owners.find(
-        (one) => one.fingerprint === approval.ownerFingerprint,
-      );
-      if (owner === undefined) throw unsigned();
-      const { clusterId } = view;
-      const content = accessBytes({ clusterId, channelBinding, purpose: 'documents', values: [] });
-      const found = acceptable(() => {
-        const use = 'witan-approval+jws';
-        checkSignature({ approval, owner, content, path: 'signature', use }, { crypto });
-        return digests.map((digest) => findContent(view, sha256Hex(toHex(digest)), crypto));
-      }).map((one) => (one === undefined || 'salt' in one ? undefined : one));
+      const found = documentsFor(context, view, request, channelBinding);
       const page = pageOf(found, (one) => one?.byteLength ?? 0);
       return {
         ...marked(),
@@ -104,6 +100,31 @@ export function revisionService(context: ServiceContext): ServiceRegistration<Pe
   });
 }
 
+/** A deploy key finds only the documents of its application. */
+function documentsFor(
+  { crypto }: ServiceContext,
+  view: StateView,
+  { signature, digests }: GetDocumentsRequest,
+  channelBinding: Uint8Array,
+): readonly (Uint8Array | undefined)[] {
+  const approval = acceptable(() => oneApproval(signature));
+  const deployer = deployerOf(view.manifest, approval.ownerFingerprint);
+  const owner =
+    deployer?.key ??
+    view.manifest?.owners.find((one) => one.fingerprint === approval.ownerFingerprint);
+  if (owner === undefined) throw unsigned();
+  const { clusterId } = view;
+  const content = accessBytes({ clusterId, channelBinding, purpose: 'documents', values: [] });
+  return acceptable(() => {
+    const use = 'witan-approval+jws';
+    checkSignature({ approval, owner, content, path: 'signature', use }, { crypto });
+    const known = deployer && contentKnownTo(view, deployer.application, crypto);
+    return digests
+      .map((one) => sha256Hex(toHex(one)))
+      .map((one) => (known?.has(one) === false ? undefined : findContent(view, one, crypto)));
+  }).map((one) => (one === undefined || 'salt' in one ? undefined : one));
+}
+
 interface Authenticated {
   readonly refs: readonly ValueRef[];
   /** Distinct owners with the role `update`. */
@@ -113,14 +134,18 @@ interface Authenticated {
 
 function authenticate(
   context: ServiceContext,
-  { manifest, clusterId }: StateView,
+  view: StateView,
   request: Pick<ReadValuesRequest, 'signatures' | 'refs'>,
   access: Pick<Access, 'channelBinding' | 'purpose'>,
 ): Authenticated {
+  const { manifest, clusterId } = view;
   if (manifest === undefined) throw unsigned();
   const refs = acceptable(() => decodeValueRefs(request.refs));
   const content = accessBytes({ ...access, clusterId, values: refs });
-  const check = { active: manifest, isFirst: false, crypto: context.crypto };
+  const signer = toHex(request.signatures[0]?.ownerFingerprint.subarray(0, 32) ?? new Uint8Array());
+  const deployer = access.purpose === 'compare' ? deployerOf(manifest, signer) : undefined;
+  const active = signersLike(manifest, deployer?.key.fingerprint);
+  const check = { active, isFirst: false, crypto: context.crypto };
   const signers = request.signatures
     .slice(0, APPROVALS_MAX)
     .map((one) => acceptable(() => checkApproval(oneApproval(one), content, check, 'signatures')));
@@ -133,7 +158,25 @@ function authenticate(
   }
   refuseOlderLeader(context, REVISIONS_SINCE);
   const owners = [first, ...others] as const;
-  return { refs, owners, isThreshold: owners.length >= manifest.updateThreshold };
+  const isThreshold = owners.length >= active.updateThreshold;
+  if (deployer) acceptable(() => checkComparison(view, deployer.application, refs, isThreshold));
+  return { refs, owners, isThreshold };
+}
+
+/** Deployers may compare their application's values, so that a release keeps unchanged ones. */
+function checkComparison(
+  view: StateView,
+  application: string,
+  refs: readonly ValueRef[],
+  isThreshold: boolean,
+): void {
+  const names = secretsOwnedBy(view, application).add(valuesName(application));
+  const content = contentIn(view, application);
+  for (const { name, digest } of refs) {
+    const isOwn = digest === undefined ? names.has(name) : content.has(digest);
+    const isGiven = !digest && view.secrets.get(name).given?.application === application;
+    if (!isThreshold || !(isOwn || isGiven)) throw notForDeployers(`secret ${name}`, application);
+  }
 }
 
 /** The most wrong guesses at one name. */

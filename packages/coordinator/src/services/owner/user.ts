@@ -1,7 +1,7 @@
 /** The user service, for owners and operators. Any replica can serve it. */
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { fromHex } from '@witan/core';
-import { encodeRecoveryHeader, transitionAt } from '@witan/manifest';
+import { encodeRecoveryHeader, transitionAt, encodeScopes } from '@witan/manifest';
 import {
   UserService,
   type SetManifestRequest,
@@ -25,7 +25,7 @@ import {
   type ServiceContext,
 } from '../context.ts';
 import { historyOf, historyPruned } from '../trust/whole-history.ts';
-import { byApprovals } from './manifest-senders.ts';
+import { senderOf } from './manifest-senders.ts';
 import { acceptableAttachments, acceptableManifest, inLargeTurn } from './received-manifests.ts';
 import { acceptable } from '../refusals.ts';
 import { statusOf } from './status.ts';
@@ -60,6 +60,9 @@ export function userService(context: ServiceContext): ServiceRegistration<PeerCl
         transitionHash: fromHex(view.head),
         recoveryHeader: recoveryHeaderOf(view),
         unconfirmed: cluster.isUnconfirmed,
+        ...(view.scopes.anchor.generation < view.generation && {
+          scopes: encodeScopes(view.scopes),
+        }),
         rootLinks: rootLinksOf(view),
         meshCaPolicy:
           manifest === undefined ? 'stable' : (view.certificates.policy ?? 'per-update'),
@@ -91,7 +94,7 @@ async function setManifest(
 ): Promise<MessageInitShape<typeof SetManifestResponseSchema>> {
   const cluster = clusterOf(context);
   const received = acceptable(() => approvedFromWire(request));
-  const checkSender = byApprovals(context, received);
+  const checkSender = await senderOf(context, received);
   const { bytes, digest } = await acceptableManifest(context, request.manifest, checkSender);
   const attachments = await acceptableAttachments(context, request.attachments, () =>
     checkSender(digest),

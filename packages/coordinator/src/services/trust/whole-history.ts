@@ -5,7 +5,13 @@
  */
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { fromHex, toHex } from '@witan/core';
-import { encodeSeedLink, positionOf, prunedUpTo, TRANSITIONS_MAX } from '@witan/manifest';
+import {
+  encodeSeedLink,
+  positionOf,
+  prunedUpTo,
+  TRANSITIONS_MAX,
+  transitionAt,
+} from '@witan/manifest';
 import type {
   FollowHistoryResponseSchema,
   GetHistoryRequest,
@@ -53,19 +59,22 @@ export async function historyOf(
   return { ...answer, records: await Promise.all(packed) };
 }
 
-/** The first and, if asked for, the newest record, from this replica's state. */
+/** The first and, if asked for, the newest record that owners signed whole. Needs no quorum. */
 export async function excerptOf(
   view: StateView,
   withNewest: boolean,
 ): Promise<MessageInitShape<typeof FollowHistoryResponseSchema>> {
-  const [first, newest] = [view.transitions[0], view.transitions.at(-1)];
+  const [first] = view.transitions;
+  const newest = transitionAt(view.transitions, view.scopes.anchor.generation);
   if (first === undefined || newest === undefined) throw noManifest();
   const excerpt = {
     clusterId: fromHex(view.clusterId),
     first: { transition: transitionToWire(first) },
   };
   if (!withNewest) return excerpt;
-  const manifest = await packManifest(view.manifestBytes(newest.transition.generation) ?? NOTHING);
+  const manifest = await packManifest(
+    retainedManifest(view, newest.transition.generation) ?? NOTHING,
+  );
   return { ...excerpt, newest: { transition: transitionToWire(newest), manifest } };
 }
 

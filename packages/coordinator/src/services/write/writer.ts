@@ -4,7 +4,7 @@
  * retry after a lost response returns the original result.
  */
 import { backoffMs } from '@witan/core';
-import { attachmentsSize } from '@witan/manifest';
+import { attachmentsSize, scopeOf } from '@witan/manifest';
 import {
   ReplicaError,
   stopped,
@@ -14,6 +14,8 @@ import {
   type ReplicaErrorCode,
   type Scheduler,
 } from '@witan/replica';
+import { manifestIn } from '@witan/state-machine';
+import { ConcurrencyLimiter } from '@witan/transport';
 import type { LeaderCommands } from '../../commands/leader-commands.ts';
 import type { Forwarded, Operation, Written } from '../../commands/operations.ts';
 import type { Prepared } from '../../commands/prepare.ts';
@@ -22,6 +24,7 @@ import type { PeerNetwork } from '../../peers/network.ts';
 import { BatchWindow } from './batch-window.ts';
 import { delayOrNextLeader } from './next-leader.ts';
 import type { QuorumGuard } from './quorum-guard.ts';
+import { approvalsIn } from '../../commands/rebase.ts';
 
 /** Dependencies of `Writer`. */
 export interface WriterOptions {
@@ -54,6 +57,8 @@ const TOLD: readonly ReplicaErrorCode[] = ['REPLICA_STOPPED', 'REPLICA_NOT_KEPT'
 export class Writer {
   readonly #options: WriterOptions;
   readonly #certificates: BatchWindow;
+  /** Each scoped update builds on the one before. Signers take turns. */
+  readonly #scoped = new ConcurrencyLimiter(1, undefined, Infinity);
 
   constructor(options: WriterOptions) {
     this.#options = options;
@@ -166,7 +171,7 @@ export class Writer {
         ? commit()
         : keepQuorum(cluster, change, timeoutMs, commit));
     };
-    const written = await (operation.kind === 'issue' ? this.#certificates.run(write) : write());
+    const written = await this.#inTurn(operation, timeoutMs, write);
     if (written === undefined) return undefined;
     // The first manifest has no earlier state to be rolled back to, and etcd is only told to trust
     // a cluster that has one.
@@ -176,6 +181,22 @@ export class Writer {
     const leftMs = Math.max(0, refuseAtMs - scheduler.monotonicMs());
     await acknowledge?.(cluster, written.index, leftMs);
     return written;
+  }
+
+  #inTurn(
+    operation: Operation,
+    timeoutMs: number,
+    write: () => Promise<Written | undefined>,
+  ): Promise<Written | undefined> {
+    if (operation.kind === 'issue') return this.#certificates.run(write);
+    const signed = approvalsIn(operation);
+    if (scopeOf(signed) === undefined || manifestIn(operation) === undefined) return write();
+    const { scheduler } = this.#options;
+    const deadlineMs = scheduler.monotonicMs() + timeoutMs;
+    const signer = signed.approvals[0]?.ownerFingerprint ?? '';
+    return this.#scoped.run(signer, new AbortController().signal, () =>
+      scheduler.monotonicMs() < deadlineMs ? write() : Promise.resolve(undefined),
+    );
   }
 
   /** At each attempt and each hop, because the replicas may have bootstrapped again (I12). */

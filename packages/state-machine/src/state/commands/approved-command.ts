@@ -9,11 +9,18 @@ import {
   type SignedTransition,
 } from '@witan/manifest';
 import { REQUEST_KEY, type RequestKey } from '../../encoding/request-key.ts';
-import { conflictOf, type Refused } from '../refusals.ts';
+import type { Refused } from '../refusals.ts';
 import type { Failure } from '../results.ts';
 import type { StateView } from '../view.ts';
-import { contentOf, refuseWithdrawn } from './approval-content.ts';
+import {
+  refuseWithdrawn,
+  claimedContent,
+  deployerFor,
+  refuseStale,
+  rulesFor,
+} from './approval-content.ts';
 import type { DecideContext, Effect, KeyedCommandType } from './command-type.ts';
+import { metered } from '../deployers/rate.ts';
 
 /** The fields that every request with all its approvals has. */
 export interface ApprovedRequest {
@@ -93,16 +100,18 @@ export function approvedCommand<
     decide(command, context) {
       const { view, proposals, crypto } = context;
       const action = { ...command, kind: change.kind } as unknown as Action;
-      const stale = conflictOf(view, command) ?? definition.precheck(action, context);
+      const stale = refuseStale(action, command, context) ?? definition.precheck(action, context);
       if (stale !== undefined) return stale;
       const { approvals, timeMs } = command;
-      const content = contentOf(view, action, crypto);
+      const content = claimedContent(view, action, command, crypto);
       const withdrawn = refuseWithdrawn(proposals, approvals, content, crypto);
       if (withdrawn !== undefined) return withdrawn;
-      const active = view.manifest ?? { owners: [], updateThreshold: 0 };
+      const deployer = deployerFor(view, action, command);
+      const active = rulesFor(view, deployer);
       const check = { active, isFirst: false, action: change.role, approvals, timeMs, crypto };
       const authorized = { ...command, approvals: checkApprovalsOf(content, check) };
-      return definition.effect(authorized, context);
+      const effect = definition.effect(authorized, context);
+      return 'kind' in effect ? effect : metered(effect, deployer, view, timeMs);
     },
   };
 }

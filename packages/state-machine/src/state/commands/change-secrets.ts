@@ -13,6 +13,7 @@ import {
   secretCommitment,
   SECRETS_CHANGE,
   SECRETS_PER_CHANGE_MAX,
+  deployerOf,
   type LeafEvent,
   type SecretChange,
   type SecretContent,
@@ -35,6 +36,7 @@ import {
   type ApprovedCommand,
   type ApprovedCommandType,
 } from './approved-command.ts';
+import { refuseSecretsShare } from '../deployers/shares.ts';
 
 export type ChangeSecretsCommand = ApprovedCommand<'change-secrets', SecretsAction>;
 
@@ -92,8 +94,12 @@ export const CHANGE_SECRETS: Definition = approvedCommand({
     const isFull = refuseFull(view.secrets, records, 0) !== undefined;
     const forgotten = isFull ? forgettableSecrets(view) : new Set<string>();
     for (const name of names) forgotten.delete(name);
+    const deployer = deployerOf(view.manifest, approvals[0]?.ownerFingerprint);
+    const get = (name: string): SecretRecord =>
+      records.find((one) => one.name === name) ?? view.secrets.get(name);
     const refusal =
       refuseContent(command, crypto) ??
+      (deployer && refuseSecretsShare(view, { get }, deployer.application)) ??
       refuseFull(view.secrets, records, forgotten.size) ??
       refuseLargeWorkload(view.secrets, affected, records);
     if (refusal !== undefined) return refusal;
@@ -121,7 +127,7 @@ export const CHANGE_SECRETS: Definition = approvedCommand({
 });
 
 /** Refuses a change that does not fit the current versions, regardless of approvals. */
-function refuseSecretChange(view: StateView, change: SecretChange): Refused | undefined {
+export function refuseSecretChange(view: StateView, change: SecretChange): Refused | undefined {
   for (const { name, version } of change.secrets) {
     const record = view.secrets.get(name);
     if (change.action === 'delete' && record.value === undefined) {

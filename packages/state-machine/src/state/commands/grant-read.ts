@@ -119,7 +119,7 @@ export const GRANT_READ: Definition = approvedCommand({
       result: { kind: 'read-granted', count: approvals.length },
       apply({ sections, proposals }) {
         sections.set(GRANTS, [...(sections.get(GRANTS) ?? []), ...added].slice(-READ_GRANTS_MAX));
-        setMisses(sections, { owner: reader, generation: view.generation, count: 0 });
+        setMisses(sections, { owner: reader, generation: view.scopes.anchor.generation, count: 0 });
         proposals.drop('read', (one) => one.number !== readNumber(view, one.reader, one.values));
       },
       audit: () => ({

@@ -2,19 +2,21 @@
  * The `record-access` command: logs that owners read or compare values, before they get the answer.
  * The replica that serves them has checked their signatures, which are bound to its connection.
  */
-import { field, type Generation, type Sha256Hex, type UnixMillis } from '@witan/core';
+import { field, type Sha256Hex, type UnixMillis } from '@witan/core';
 import {
   IMPORTED_NAME_CHARS_MAX,
   OWNERS_MAX,
   REVISIONS_SINCE,
   VALUES_PER_READ_MAX,
   valuesSummary,
+  deployerOf,
   type SecretVersion,
 } from '@witan/manifest';
 import type { Section, Sections } from '../../encoding/sections.ts';
 import { COMPARISON_MISSES_MAX } from '../../limits.ts';
 import { refused } from '../refusals.ts';
-import type { CommandType } from './command-type.ts';
+import type { CommandType, Effect } from './command-type.ts';
+import { metered } from '../deployers/rate.ts';
 
 export interface RecordAccessCommand {
   readonly kind: 'record-access';
@@ -37,7 +39,8 @@ export type RecordAccessCode = 'COMPARISONS_EXHAUSTED';
 
 interface Misses {
   readonly owner: Sha256Hex;
-  readonly generation: Generation;
+  /** The anchor, so that deployers cannot renew the guesses. */
+  readonly generation: number;
   readonly count: number;
 }
 
@@ -48,7 +51,7 @@ const MISSES: Section<readonly Misses[]> = {
     OWNERS_MAX,
     field.struct<Misses>({
       owner: field.digest,
-      generation: field.generationNumber,
+      generation: field.u64,
       count: field.u64,
     }),
   ),
@@ -81,11 +84,13 @@ export const RECORD_ACCESS: CommandType<RecordAccessCommand, AccessRecorded> = {
   result: { codec: field.variant<AccessRecorded>('access-recorded', {}) },
 
   decide({ owners, purpose, secrets, misses, timeMs }, { view }) {
-    const { generation, manifest } = view;
+    const { manifest } = view;
+    const { generation } = view.scopes.anchor;
     const counts = view.sections.get(MISSES)?.filter((one) => one.generation === generation);
     const countOf = (owner: Sha256Hex): number =>
       counts?.find((one) => one.owner === owner)?.count ?? 0;
-    for (const owner of owners) {
+    const deployer = deployerOf(manifest, owners[0]);
+    for (const owner of deployer ? [] : owners) {
       if (manifest?.owners.some(({ fingerprint }) => fingerprint === owner) !== true)
         return refused('APPROVAL_UNKNOWN_OWNER', 'owners', 'an owner in the manifest', owner);
       // Also for a right guess, or the refusal itself would be the answer.
@@ -97,13 +102,17 @@ export const RECORD_ACCESS: CommandType<RecordAccessCommand, AccessRecorded> = {
     }
     const summary = `secret ${purpose} ${valuesSummary(secrets)}`;
     const asked = owners.map((owner) => ({ kind: 'approval', owner, action: summary }) as const);
-    return {
+    const logged: Effect<AccessRecorded> = {
       result: { kind: 'access-recorded' },
+      audit: () => ({ timeMs, events: [...asked, { kind: 'secret', action: purpose, secrets }] }),
+    };
+    if (deployer !== undefined) return metered(logged, deployer, view, timeMs);
+    return {
+      ...logged,
       apply({ sections }) {
         for (const owner of owners)
           setMisses(sections, { owner, generation, count: countOf(owner) + (misses ?? 0) });
       },
-      audit: () => ({ timeMs, events: [...asked, { kind: 'secret', action: purpose, secrets }] }),
     };
   },
 };

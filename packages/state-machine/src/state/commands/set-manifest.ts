@@ -18,6 +18,9 @@ import {
   transitionHash,
   withdrawnWorkloads,
   removalsBy,
+  checkScope,
+  scopeOf,
+  transitionAt,
   type Approval,
   type Attached,
   type LeafEvent,
@@ -25,16 +28,22 @@ import {
   type Transition,
   type ValidatedManifest,
 } from '@witan/manifest';
-import { contentOf, refuseWithdrawn } from './approval-content.ts';
-import { refuseLargeWorkload } from './change-secrets.ts';
-import type { DecideContext } from './command-type.ts';
+import {
+  refuseWithdrawn,
+  claimedContent,
+  deployerFor,
+  refuseStale,
+  rulesFor,
+} from './approval-content.ts';
+import { refuseLargeWorkload, refuseSecretChange } from './change-secrets.ts';
+import type { DecideContext, Effect, MutableState } from './command-type.ts';
 import type { BootstrapKeys, NewGeneration } from '../tables/ledger.ts';
 import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX, PRUNING_SINCE } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { changesOwners, OWNER_CHANGES, ownerChangesAfter } from '../tables/owner-changes.ts';
 import { forgetVolumes } from '../tables/erased-volumes.ts';
 import { nextShares } from '../tables/recovery-shares.ts';
-import { conflictOf, refused, type Refused } from '../refusals.ts';
+import { refused, type Refused, type Conflict } from '../refusals.ts';
 import { planRevisions, type RevisionsUpdate } from '../revisions/update.ts';
 import { GRANTS } from './grant-read.ts';
 import type { StateView } from '../view.ts';
@@ -42,8 +51,11 @@ import { REQUEST_KEY } from '../../encoding/request-key.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
 import { updateCertificates } from '../certificates/update.ts';
 import { LAST_APPROVED, lastApprovedAfter } from '../tables/last-approved.ts';
-import { milestonesOf } from '../tables/milestones.ts';
+import { unprunedOf } from '../tables/milestones.ts';
 import { REMOVALS } from '../tables/removal-table.ts';
+import { DEPLOYER_RATES, metered } from '../deployers/rate.ts';
+import { outlives, refuseRelease } from '../deployers/release.ts';
+import { SCOPES, scopesAfter } from '../tables/scopes.ts';
 
 /** The first manifest builds on `NO_TRANSITION`. */
 export interface SetManifestCommand
@@ -105,8 +117,11 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
   },
 
   writeRequest(writer, command, crypto) {
-    field.digest.write(writer, manifestDigest(command.manifest, crypto));
-    field.digest.write(writer, command.previousTransition);
+    // The leader chooses both for scoped approvals, which identify the change themselves.
+    if (scopeOf(command) === undefined) {
+      field.digest.write(writer, manifestDigest(command.manifest, crypto));
+      field.digest.write(writer, command.previousTransition);
+    }
     APPROVALS.write(writer, command.approvals);
   },
 
@@ -115,7 +130,12 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
     return undefined;
   },
 
-  outcome({ manifest }, view, { previousTransition }, crypto) {
+  outcome({ manifest }, view, { previousTransition, requestKey }, crypto) {
+    const result = view.resultOf(requestKey);
+    const own =
+      result?.kind === 'manifest-set' && transitionAt(view.transitions, result.generation);
+    if (own && scopeOf(own.transition) !== undefined)
+      return { count: own.transition.approvals.length, transition: own };
     const digest = manifestDigest(manifest, crypto);
     const signed = view.transitions.findLast(
       ({ transition }) =>
@@ -125,16 +145,19 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
   },
 
   decide(command, context) {
-    const next = conflictOf(context.view, command) ?? nextGeneration(command, context);
+    const action = { kind: 'manifest', manifest: command.manifest } as const;
+    const next = refuseStale(action, command, context) ?? nextGeneration(command, context);
     if ('kind' in next) return next;
     const { generation, timeMs } = next.signed.transition;
     const ownerChanges = ownerChangesAfter(context.view, generation, next.manifest);
     const lastApproved = lastApprovedAfter(context.view, next);
     const endsGrants = changesOwners(context.view.manifest, next.manifest);
-    return {
+    const scope = scopeOf(command);
+    const scopes = scope === undefined ? undefined : scopesAfter(context.view, scope, next.head);
+    const effect: Effect<ManifestSet> = {
       result: { kind: 'manifest-set', generation, transitionHash: next.head },
       apply(state) {
-        const { ledger, unrenewed, proposals, sections } = state;
+        const { ledger, unrenewed, sections } = state;
         next.revisions.apply(state);
         if (endsGrants && sections.get(GRANTS) !== undefined) sections.set(GRANTS, []);
         if (state.versions.inUse >= PRUNING_SINCE) {
@@ -145,15 +168,32 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
         updateCertificates(state, context.view, next, (one) => ledger.append(one));
         if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
         if (lastApproved !== undefined) sections.set(LAST_APPROVED, lastApproved);
-        ledger.prune(() => milestonesOf(context.view));
+        if (scopes ?? sections.get(SCOPES)) sections.set(SCOPES, scopes);
+        ledger.prune(() => unprunedOf(context.view));
         unrenewed.forget();
-        proposals.clear();
+        dropStale(state, scope, context);
         forgetVolumes(state, context.view);
       },
       audit: () => ({ timeMs, events: eventsOf(next) }),
     };
+    return metered(effect, deployerFor(context.view, action, command), context.view, timeMs);
   },
 };
+
+/** A new basis ends all approvals. An application's update ends only those that it affects. */
+function dropStale(
+  { proposals, sections }: MutableState,
+  scope: string | undefined,
+  { view, crypto }: DecideContext,
+): void {
+  if (scope === undefined || view.scopes.basis === view.head) {
+    proposals.clear();
+    if (sections.get(DEPLOYER_RATES) !== undefined) sections.set(DEPLOYER_RATES, []);
+    return;
+  }
+  proposals.keep(view.head, (one) => outlives(one, scope, view, crypto));
+  proposals.drop('secrets', ({ change }) => refuseSecretChange(view, change) !== undefined);
+}
 
 /** The fields of the next transition that do not come from the state. */
 export interface TransitionInput {
@@ -189,13 +229,17 @@ export function refuseUnapproved(
   manifest: ValidatedManifest,
   { approvals, timeMs }: Pick<SetManifestCommand, 'approvals' | 'timeMs'>,
   { view, proposals, crypto }: Pick<DecideContext, 'view' | 'proposals' | 'crypto'>,
-): Refused | undefined {
-  const content = contentOf(view, { kind: 'manifest', manifest: manifest.bytes }, crypto);
-  const rules = { active: view.manifest ?? manifest, isFirst: view.manifest === undefined };
+): Conflict | Refused | undefined {
+  const action = { kind: 'manifest', manifest: manifest.bytes } as const;
+  const signed = { previousTransition: view.head, approvals };
+  const content = claimedContent(view, action, signed, crypto);
+  const active = view.manifest ? rulesFor(view, deployerFor(view, action, signed)) : manifest;
+  const rules = { active, isFirst: view.manifest === undefined };
   checkAllowed(rules);
   for (const one of approvals)
     checkApproval(one, content, { ...rules, timeMs, crypto }, 'approvals');
   return (
+    refuseStale(action, signed, { view, crypto, parse: () => manifest }) ??
     refuseWithdrawn(proposals, approvals, content, crypto) ??
     refuseLargeWorkload(view.secrets, manifest.workloads.values())
   );
@@ -215,21 +259,27 @@ function nextGeneration(
   const { view, proposals, parse, crypto } = context;
   const full = refuseFullHistory(view);
   if (full !== undefined) return full;
-  const content = contentOf(view, { kind: 'manifest', manifest: command.manifest }, crypto);
+  const action = { kind: 'manifest', manifest: command.manifest } as const;
+  const content = claimedContent(view, action, command, crypto);
   const withdrawn = refuseWithdrawn(proposals, command.approvals, content, crypto);
   if (withdrawn !== undefined) return withdrawn;
   const bootstrap = bootstrapKeys(view, command);
   if (bootstrap !== undefined && 'kind' in bootstrap) return bootstrap;
   const manifest = parse(command.manifest);
+  const deployer = deployerFor(view, action, command);
   const approvals = checkApprovalsOf(content, {
-    active: view.manifest ?? manifest,
+    active: view.manifest ? rulesFor(view, deployer) : manifest,
     isFirst: view.manifest === undefined,
     approvals: command.approvals,
     timeMs: command.timeMs,
     crypto,
   });
+  const scope = scopeOf(command);
+  if (view.manifest && scope !== undefined) checkScope(view.manifest, manifest, scope, approvals);
   const revisions = planRevisions(manifest, command, context);
   if ('kind' in revisions) return revisions;
+  const refusal = deployer && refuseRelease(deployer.application, revisions, command, context);
+  if (refusal !== undefined) return refusal;
   const transition = transitionFor(view, {
     manifestDigest: manifest.digest,
     approvals,

@@ -8,6 +8,7 @@ import {
   checkSignature,
   parseDetachedJws,
   revocationBytes,
+  isJwsValid,
   type Approval,
   type OwnerRole,
 } from '@witan/manifest';
@@ -63,8 +64,13 @@ export const WITHDRAW: CommandType<WithdrawCommand, ApprovalWithdrawn> = {
     if (!known.roles.some((role) => APPROVER_ROLES.includes(role))) {
       return refused('APPROVAL_ROLE_MISSING', path, APPROVER_ROLES.join(' or '), owner);
     }
-    const { clusterId, head } = view;
-    const content = revocationBytes({ clusterId, previousTransition: head, proposal });
+    const { clusterId, head, scopes } = view;
+    const bytesAt = (previousTransition: Sha256Hex): Uint8Array =>
+      revocationBytes({ clusterId, previousTransition, proposal });
+    // A withdrawal on the basis cannot lose a race against deployers.
+    const jws = parseDetachedJws(revocation.signature);
+    const isOnBasis = jws !== undefined && isJwsValid(jws, known, bytesAt(scopes.basis), crypto);
+    const content = bytesAt(isOnBasis ? scopes.basis : head);
     const use = 'witan-revocation+jws';
     checkSignature({ approval: revocation, owner: known, content, path, use }, { timeMs, crypto });
     const stated = expirySeconds(revocation);

@@ -12,7 +12,7 @@ import type { StateView } from '../view.ts';
 
 const indexes = new WeakMap<Attachments, ReadonlyMap<Sha256Hex, Content>>();
 
-function indexOf(attachments: Attachments, crypto: Crypto): ReadonlyMap<Sha256Hex, Content> {
+export function indexOf(attachments: Attachments, crypto: Crypto): ReadonlyMap<Sha256Hex, Content> {
   const index =
     indexes.get(attachments) ??
     new Map<Sha256Hex, Content>([

@@ -29,6 +29,12 @@ import { CurrentSecrets } from './secrets.ts';
 export interface RevisionsUpdate {
   /** The content that the active manifest does not refer to yet. */
   readonly added: Attachments | undefined;
+  /** The state after the update. */
+  readonly after: Readonly<{
+    manifest: ValidatedManifest;
+    revisions: RevisionsView;
+    secrets: CurrentSecrets;
+  }>;
   apply(state: MutableState): void;
 }
 
@@ -147,7 +153,8 @@ export function planRevisions(
     for (const record of moved) state.secrets.put(record);
     forgetSecrets(state, forgotten);
   };
-  return refusal ?? { added: addedBy(draft, view.revisions), apply };
+  const after = { manifest: next, revisions: draft, secrets };
+  return refusal ?? { added: addedBy(draft, view.revisions), after, apply };
 }
 
 function withRecords(stored: StoredSecrets, added: readonly SecretRecord[]): StoredSecrets {

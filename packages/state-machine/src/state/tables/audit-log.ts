@@ -32,6 +32,7 @@ import {
 import { PRUNING_SINCE } from '../../limits.ts';
 import { AuditArchive } from './audit-archive.ts';
 import { LeafWindow, PAGE } from './leaf-window.ts';
+import { BY_DEPLOY_KEY } from '../deployers/rate.ts';
 
 /** Read access to the log. Proofs throw ManifestError MERKLE_OUT_OF_RANGE or MERKLE_PRUNED. */
 export interface AuditLogView {
@@ -168,9 +169,14 @@ export class AuditLog implements AuditLogView {
 
   #archivePage(start: number): void {
     const [end, kept] = [start + PAGE, [] as SparseTree[]];
+    // A deployer's command starts with its approval, and must not displace the owners' (I17).
+    let skipped: number | undefined;
     for (let index = start; index < end; index += 1) {
-      const leaf = this.#leaves.get(index);
-      if (leaf !== undefined && isOwnersLeaf(leaf)) kept.push(sparseLeaf(index, leaf));
+      const bytes = this.#leaves.get(index);
+      if (bytes === undefined || !isOwnersLeaf(bytes)) continue;
+      const leaf = decodeLeaf(bytes);
+      if (leaf.kind === 'approval' && leaf.action.startsWith(BY_DEPLOY_KEY)) skipped = leaf.index;
+      if (leaf.index !== skipped) kept.push(sparseLeaf(index, bytes));
     }
     if (kept.length > 0) this.archive.add(joinSparse({ start, end }, kept, this.#tree));
   }

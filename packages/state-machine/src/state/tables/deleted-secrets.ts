@@ -32,9 +32,13 @@ export function nextSecretVersion(view: StateView, name: string): number {
 
 /**
  * Clients up to 0.3.0 start a name at version 1. An approval names its transition, so that can only
- * be a replay if a record was dropped under the active one.
+ * be a replay if a record was dropped under the active one, or if it may name an earlier one.
  */
-export function mayStartAtOne({ secrets, sections, head }: StateView, name: string): boolean {
+export function mayStartAtOne(
+  { secrets, sections, head, scopes }: StateView,
+  name: string,
+): boolean {
+  if (scopes.basis !== head) return false;
   return secrets.get(name).version === 0 && sections.get(FORGOTTEN_SECRETS)?.transition !== head;
 }
 

@@ -4,6 +4,7 @@ import { TRANSITIONS_KEPT, TRANSITIONS_MAX } from '@witan/manifest';
 import type { StateView } from '../view.ts';
 import { LAST_APPROVED } from './last-approved.ts';
 import { OWNER_CHANGES, type RetainedManifest } from './owner-changes.ts';
+import { retainedAnchor } from './scopes.ts';
 
 /** Must be the same on every replica. */
 export interface HistoryRetention {
@@ -33,6 +34,14 @@ export function milestonesOf(
   ]);
 }
 
+/** The milestones, and the transitions over which a pod links its checkpoint to the anchor. */
+export function unprunedOf(view: StateView): ReadonlySet<number> {
+  const linked = retainedAnchor(view).flatMap(({ generation }) =>
+    Array.from({ length: TRANSITIONS_KEPT / 2 }, (_, back) => generation - back - 1),
+  );
+  return new Set([...milestonesOf(view), ...linked]);
+}
+
 /** The manifest of a generation, if it is one of the latest or is retained at any age. */
 export function retainedManifest(
   view: Pick<StateView, 'manifestBytes' | 'sections'>,
@@ -45,5 +54,9 @@ export function retainedManifest(
 }
 
 function olderManifests({ sections }: Pick<StateView, 'sections'>): readonly RetainedManifest[] {
-  return [...(sections.get(OWNER_CHANGES) ?? []), ...(sections.get(LAST_APPROVED) ?? [])];
+  return [
+    ...(sections.get(OWNER_CHANGES) ?? []),
+    ...(sections.get(LAST_APPROVED) ?? []),
+    ...retainedAnchor({ sections }),
+  ];
 }

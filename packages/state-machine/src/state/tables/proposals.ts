@@ -1,6 +1,6 @@
 /**
- * Changes that are waiting for more approvals, and withdrawn approvals. Both apply only to the
- * active manifest, so a new manifest clears the table.
+ * Changes that are waiting for more approvals, and withdrawn approvals. A new manifest clears the
+ * table, unless it is signed for one application.
  *
  * Each owner has a separate quota of open proposals and of withdrawals. No owner can fill the table
  * for the others, and the number of owners bounds its size (I10).
@@ -23,6 +23,8 @@ import {
   expiryOf,
   OWNERS_MAX,
   PROPOSED_ACTION,
+  DEPLOY_KEYS_MAX,
+  DEPLOYED_APPLICATIONS_MAX,
   type Approval,
   type ChangeKind,
   type ProposedAction,
@@ -72,7 +74,7 @@ function expiresMs({ approvals }: Proposal): number {
 }
 
 /** Returns the total size of the proposed manifests in bytes. */
-function sizeOf(proposals: readonly Proposal[]): number {
+export function sizeOf(proposals: readonly Proposal[]): number {
   const sizes = proposals.map(({ action }) => manifestSizeOf(action));
   return sizes.reduce((sum, size) => sum + size, 0);
 }
@@ -123,21 +125,25 @@ export class ProposalTable {
     return until !== undefined && (expiryOf(approval.signature) ?? 0) <= until * 1000;
   }
 
-  /** Returns the number of proposals that use an owner's quota at `timeMs`. */
-  openedBy(owner: Sha256Hex, timeMs: UnixMillis): number {
-    return this.proposals.filter((one) => one.opener === owner && isOpenerValid(one, timeMs))
-      .length;
+  /** Returns the proposals that use the quotas of these keys at `timeMs`. */
+  openOf(keys: readonly Sha256Hex[], timeMs: UnixMillis): readonly Proposal[] {
+    return this.proposals.filter((one) => keys.includes(one.opener) && isOpenerValid(one, timeMs));
   }
 
   /**
    * Returns true if another manifest fits into the owner's equal share of the size limit. Manifests
    * within the first release's size limit always fit, so replicas of that release decide the same.
    */
-  hasRoomFor(bytes: number, owner: Sha256Hex, ownersCount: number, timeMs: UnixMillis): boolean {
-    const open = this.proposals.filter((one) => isOpenerValid(one, timeMs));
+  hasRoomFor(
+    bytes: number,
+    owner: Sha256Hex,
+    owners: readonly Sha256Hex[],
+    timeMs: UnixMillis,
+  ): boolean {
+    const open = this.openOf(owners, timeMs);
     const own = open.filter((one) => one.opener === owner);
     const total = limits.PROPOSALS_BYTES_MAX;
-    return sizeOf(own) + bytes <= total / ownersCount && sizeOf(open) + bytes <= total;
+    return sizeOf(own) + bytes <= total / owners.length && sizeOf(open) + bytes <= total;
   }
 
   /**
@@ -197,6 +203,14 @@ export class ProposalTable {
     this.#withdrawals.clear();
   }
 
+  /** Keeps only some proposals, which build on this transition from now on. */
+  keep(previousTransition: Sha256Hex, stays: (proposal: Proposal) => boolean): void {
+    for (const [id, one] of this.#proposals) {
+      if (stays(one)) this.#proposals.set(id, { ...one, previousTransition });
+      else this.#proposals.delete(id);
+    }
+  }
+
   /** Called when a change is applied, to drop the proposals of its kind that it makes stale. */
   drop<Kind extends ChangeKind>(
     kind: Kind,
@@ -219,7 +233,8 @@ export class ProposalTable {
   /** @param head hash of the latest transition, which every proposal must build on */
   static *read(reader: CanonicalReader, head: Sha256Hex): Slices<ProposalTable> {
     const table = new ProposalTable();
-    const proposalsMax = limits.PROPOSALS_PER_OWNER_MAX * OWNERS_MAX;
+    const keysMax = OWNERS_MAX + DEPLOYED_APPLICATIONS_MAX * DEPLOY_KEYS_MAX;
+    const proposalsMax = limits.PROPOSALS_PER_OWNER_MAX * keysMax;
     for (const proposal of yield* readList(reader, proposalsMax, PROPOSAL.read)) {
       const isFresh = !table.#proposals.has(proposal.id) && proposal.approvals.length > 0;
       if (!isFresh || proposal.previousTransition !== head)

@@ -506,6 +506,13 @@ export declare type Proposal = Message<"witan.user.v1.Proposal"> & {
    * @generated from field: bytes purge = 12;
    */
   purge: Uint8Array;
+
+  /**
+   * The scope that the approvals cover; empty for the whole manifest, and for other changes.
+   *
+   * @generated from field: string scope = 20;
+   */
+  scope: string;
 };
 
 /**

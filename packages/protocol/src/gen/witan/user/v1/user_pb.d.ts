@@ -320,6 +320,14 @@ export declare type GetDeploymentResponse = Message<"witan.user.v1.GetDeployment
    * @generated from field: bool mesh_ca_lost_records = 23;
    */
   meshCaLostRecords: boolean;
+
+  /**
+   * What scoped approvals build on (docs/security/deploy-keys.md). Empty if the newest transition
+   * is signed as a whole.
+   *
+   * @generated from field: bytes scopes = 30;
+   */
+  scopes: Uint8Array;
 };
 
 /**
