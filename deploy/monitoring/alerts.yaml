@@ -216,3 +216,42 @@ spec:
             description: >-
               {{ $labels.resource }} is at {{ $value | humanizePercentage }} on {{ $labels.pod }}.
               Requests that need more are about to be refused. `witan doctor` says how to make room.
+        - alert: WitanMemoryShort
+          expr: witan_memory_needed_bytes > witan_memory_limit_bytes
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: A replica can exceed its memory limit under full load.
+            runbook: docs/operate/runbooks.md#a-limit-is-near
+            description: >-
+              {{ $labels.pod }} needs {{ $value | humanize1024 }}B. Raise the limit with
+              `witan upgrade --memory`.
+        - alert: WitanBackupMissing
+          expr: >-
+            min by (namespace, job) (witan_backup_needed) == 1
+            and time() - max by (namespace, job) (witan_backup_timestamp_seconds) > 1800
+          for: 2h
+          labels:
+            severity: warning
+          annotations:
+            summary: No backup has the current secrets and volume keys.
+            runbook: docs/operate/runbooks.md#a-backup-is-missing
+            description: >-
+              If all Coordinators in {{ $labels.namespace }} lose their volumes, these are lost for
+              good. Run `witan backup schedule`.
+        # Needs kube-state-metrics. No caller of the Coordinators can silence it.
+        - alert: WitanBackupJobFails
+          expr: >-
+            time() - (kube_cronjob_status_last_successful_time{cronjob=~".+-backups"}
+            or kube_cronjob_created{cronjob=~".+-backups"}) > 3 * 3600
+            and on (namespace) witan_ready
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The backup job has not succeeded for three hours.
+            runbook: docs/operate/runbooks.md#a-backup-is-missing
+            description: >-
+              Read the log of the last job of {{ $labels.cronjob }}, and run `witan backup schedule`
+              again.

@@ -129,6 +129,7 @@ it('doctor names a refused pod’s generation, an empty secret, and a proposal',
   // The replicas' volumes are this machine's disk.
   const warnings = findings.filter(({ check, state }) => state !== 'ok' && check !== 'volume');
   expect(warnings.map(({ found, next }) => `${found}; ${next}`)).toEqual([
+    expect.stringContaining('witan backup schedule'),
     expect.stringContaining('orders of generation 1, retired in generation 3'),
     expect.stringMatching(/new pods of orders cannot start .*; witan secret set api-key/),
     expect.stringMatching(/has 1 of 2 approvals; ask \w+ to run witan approve --proposal \w{64}$/),

@@ -87,7 +87,7 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
 /** These need more than this cluster has, such as Kubernetes, a mesh or a pending change. */
 const NOT_REACHED = new RegExp(
   `^(?:${[
-    '(?:deploy|helm|upgrade|scale|volume|rollback|application remove) ',
+    '(?:deploy|helm|upgrade|scale|volume|rollback|application remove|backup schedule) ',
     'cluster (?:remove|confirm) --(?:owner-key|prepare|attach)',
     'approve --(?:from-file|file|config|salt-file)',
     'approvals --out',

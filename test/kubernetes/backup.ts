@@ -1,6 +1,6 @@
 /** Backs up, loses the Coordinators' volumes and then the whole namespace, and restores. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { inOtherNamespace, install } from './other-namespace.ts';
 import { KubernetesFixture } from './fixture.ts';
@@ -16,8 +16,9 @@ export async function checkBackup(fixture: KubernetesFixture): Promise<void> {
     await cluster.apply(coordinators);
     await owner.witan(deploy);
     const before = await new KubernetesFixture(owner).told('client');
-    await runCronJob(owner);
-    await owner.ask(['backup', 'save', 'shop.backup']);
+    assert.match(await doctor(owner), /warning +backup.*\n.*witan backup schedule/);
+    writeFileSync(owner.path('shop.backup'), await scheduledBackup(owner));
+    assert.match(await doctor(owner), /ok +backup/);
     const issued = await issuedIdentities(owner);
     // The pods see more than the backup has.
     await owner.ask(['rotate', 'mesh-ca', 'prepare', '--owner-key', owner.keyFile]);
@@ -48,7 +49,12 @@ export async function checkRestoreAfterScale(fixture: KubernetesFixture): Promis
     await owner.witan(['deploy', '-f', example('talk.yaml'), '--namespace', cluster.namespace]);
     await owner.ask(['backup', 'save', 'shop.backup']);
     const issued = await issuedIdentities(owner);
+    await owner.ask(['backup', 'schedule']);
     await owner.witan(['scale', '5']);
+    // The job accepts the new Coordinators.
+    await cluster.kubectl('create', 'job', 'scaled', '--from=cronjob/witan-backups');
+    await cluster.kubectl('wait', 'job/scaled', '--for=condition=complete', '--timeout=180s');
+    await unschedule(owner);
     await owner.ask(['backup', 'save', 'five.backup']);
     await followed(owner, 3);
     const pods = await podsOf(owner);
@@ -108,16 +114,44 @@ async function loseCoordinators({ cluster }: Owner): Promise<void> {
   );
 }
 
-async function runCronJob(owner: Owner): Promise<void> {
+/** Its findings, also if another check fails on this machine. */
+async function doctor(owner: Owner): Promise<string> {
+  return (await owner.tryWitan(['doctor', '--endpoint', owner.endpoint])).stdout;
+}
+
+interface Job {
+  readonly spec: { readonly template: { readonly spec: { readonly containers: object[] } } };
+}
+
+/** Schedules backups. @returns the file that the first job has written to the claim */
+async function scheduledBackup(owner: Owner): Promise<Buffer> {
   const { cluster } = owner;
-  const manifest = owner.write('trusted.json', await owner.ask(['manifest']));
-  const file = `--from-file=manifest.json=${manifest}`;
-  await cluster.kubectl('create', 'configmap', 'witan-manifest', file);
-  await cluster.apply(readFileSync(example('backup.yaml'), 'utf8'));
-  await cluster.kubectl('create', 'job', 'now', '--from=cronjob/witan-backup');
-  await cluster.kubectl('wait', 'job/now', '--for=condition=complete', '--timeout=100s');
-  assert.match(await cluster.kubectl('logs', 'job/now'), /Saved \/backups\/now-.*\.backup/);
-  await cluster.kubectl('delete', 'job', 'now');
+  const { job } = JSON.parse(await owner.ask(['backup', 'schedule', '--json'])) as { job: string };
+  const pods = [`--selector=job-name=${job}`, '--field-selector=status.phase=Succeeded'];
+  const name = await cluster.kubectl(
+    'get',
+    'pods',
+    ...pods,
+    '-o=jsonpath={.items[0].metadata.name}',
+  );
+  // The image has no shell and no tar, so a second pod prints the file.
+  const { spec } = (await cluster.json<Job>('get', `job/${job}`)).spec.template;
+  const script = `fs.readFileSync('/backups/${name.trim()}.backup', 'base64')`;
+  const reader = { ...spec.containers[0], command: ['/usr/local/bin/node'], args: ['-p', script] };
+  const pod = { metadata: { name: 'reader' }, spec: { ...spec, containers: [reader] } };
+  await cluster.apply(JSON.stringify({ apiVersion: 'v1', kind: 'Pod', ...pod }));
+  const isDone = '--for=jsonpath={.status.phase}=Succeeded';
+  await cluster.kubectl('wait', 'pod/reader', isDone, '--timeout=120s');
+  const file = Buffer.from(await cluster.kubectl('logs', 'pod/reader'), 'base64');
+  await cluster.kubectl('delete', 'pod/reader');
+  await unschedule(owner);
+  return file;
+}
+
+/** The jobs' pods would keep their claim from being deleted. */
+async function unschedule({ cluster }: Owner): Promise<void> {
+  await cluster.kubectl('delete', 'cronjob/witan-backups');
+  await cluster.kubectl('delete', 'jobs', '--all', '--ignore-not-found');
 }
 
 async function restore(owner: Owner, coordinators: string, epoch: number): Promise<void> {

@@ -102,10 +102,10 @@ spec:
           resources:
             requests:
               cpu: '1'
-              memory: 1Gi
+              memory: 3Gi
             limits:
               cpu: '1'
-              memory: 1Gi
+              memory: 3Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -95,7 +95,7 @@ it('collects a quote of each node and size, from which its next command takes RT
   expect(next.match(/evidence\/\w+\/(?:\.\.%2Fa|b)-/g)).toHaveLength(6);
   // A later run with another RTMR0 warns, and leaves those quotes alone.
   const later = await check({ tee: 'tdx', launch: { vcpus: 7 } });
-  expect(later.stderr).toContain('b: 2x3072: rtmr0 differs');
+  expect(later.stderr).toContain('b: 2x5120: rtmr0 differs');
   expect(stdout).not.toContain('rtmr0 differs');
   const made = await desk.witan([
     ...next.replaceAll("'", '').split(' ').slice(1),
@@ -108,7 +108,7 @@ const startError = (message: string): object => ({
   terminated: { exitCode: 128, reason: 'StartError', message },
 });
 const pull = (answer: string, message = 'error sending request'): Case => ({
-  states: { '2x3072': startError(message) },
+  states: { '2x5120': startError(message) },
   logs: { registry: `registry.invalid ${answer}` },
 });
 const crash = (role: string, log: string): Case => ({
@@ -129,7 +129,7 @@ it.each<[string, string, Case]>([
     'containerd 2.0',
     { node: { nodeInfo: { containerRuntimeVersion: 'containerd://1.7.2' } } },
   ],
-  ['cluster', 'overhead of 2Gi', { node: { allocatable: { cpu: '8', memory: '2900Mi' } } }],
+  ['cluster', 'overhead of 2Gi', { node: { allocatable: { cpu: '8', memory: '4900Mi' } } }],
   ['cluster', 'not ready', { node: { conditions: [] }, taints: [{ key: 'not-ready' }] }],
   ['cluster', '--toleration', { taints: [{ key: 'tee' }], options: ['--node=b'] }],
   ['cluster', 'no default StorageClass', { lists: { storageclasses: [] } }],
@@ -140,7 +140,7 @@ it.each<[string, string, Case]>([
     { lists: { storageclasses: [{ ...STORAGE_CLASS, reclaimPolicy: 'Retain' }] } },
   ],
   ['boot', 'was deleted', { lists: { pods: [] } }],
-  ['pull', 'image exists', { states: { '2x3072': { waiting: { reason: 'ErrImagePull' } } } }],
+  ['pull', 'image exists', { states: { '2x5120': { waiting: { reason: 'ErrImagePull' } } } }],
   ['pull', 'DNS resolves', pull('ENOTFOUND')],
   ['pull', '--registry-ca', pull('UNABLE_TO_VERIFY_LEAF_SIGNATURE')],
   ['pull', 'anonymous pulls', pull('401')],
@@ -150,7 +150,7 @@ it.each<[string, string, Case]>([
   ['machine', '3 vCPUs', { machine: { vcpus: 3 } }],
   ['machine', 'minutes behind', { machine: { timeMs: 0 } }],
   ['machine', 'damaged', { machine: { vcpus: 'two' } }],
-  ['machine', 'damaged', { logs: { '2x3072': 'witan-probe machine {\n' } }],
+  ['machine', 'damaged', { logs: { '2x5120': 'witan-probe machine {\n' } }],
   ['evidence', 'matches this release with 1 vCPU', { launch: { vcpus: 1 } }],
   ['evidence', 'has other firmware', { tee: 'tdx', launch: { tdx: { mrTd: OTHER } } }],
   ['vendor', 'another guest', { nonce: 'earlier' }],
@@ -197,7 +197,7 @@ it.each<[string, string, Case]>([
 });
 
 it('warns about a slow pull, and about what it has not tested', async () => {
-  const states = { '2x3072': { running: { startedAt: '2026-01-01T00:00:55Z' } } };
+  const states = { '2x5120': { running: { startedAt: '2026-01-01T00:00:55Z' } } };
   const { stderr, cluster } = await check({
     states,
     taints: [{ key: 'tee' }],

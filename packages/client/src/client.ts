@@ -29,7 +29,13 @@ import {
   type PendingChanges,
   type WithdrawRequest,
 } from './owner/approvals.ts';
-import { fetchBackup, sendBackup, type SavedBackup } from './owner/backup.ts';
+import {
+  fetchBackup,
+  sendBackup,
+  sendReceipt,
+  type RestoreProof,
+  type SavedBackup,
+} from './owner/backup.ts';
 import { fetchCalls, type ListCallsRequest, type ObservedCalls } from './owner/calls.ts';
 import {
   askCanStop,
@@ -188,8 +194,10 @@ export interface Client extends PodClient {
   getRecoveryHeader(cluster: ClusterId): Promise<RecoveryHeader | undefined>;
   /** Downloads an encrypted backup of the current state, and verifies its signature. */
   saveBackup(): Promise<SavedBackup>;
+  /** Reports that a backup is stored, which ends the warnings that the cluster has none. */
+  confirmBackup(saved: Pick<SavedBackup, 'receipt'>): Promise<void>;
   /** Uploads a backup to every endpoint. Each must be a replica without state. */
-  restoreBackup(file: Uint8Array): Promise<void>;
+  restoreBackup(file: Uint8Array, proof?: RestoreProof): Promise<void>;
   /** The rotation history and the status of each rotation. */
   getRotations(options?: { readonly withStranded?: boolean }): Promise<RotationsAnswer>;
   /** The current root CAs. The active one must be the root of the last verified response. */
@@ -400,8 +408,12 @@ class CoordinatorClient extends PodCalls implements Client {
     return await this.#calls.runPinned((attempt) => fetchBackup(attempt, this.#anchors, crypto));
   }
 
-  async restoreBackup(file: Uint8Array): Promise<void> {
-    const send = (attempt: Attempt) => sendBackup(attempt, file).then(() => undefined);
+  async confirmBackup({ receipt }: Pick<SavedBackup, 'receipt'>): Promise<void> {
+    if (receipt !== undefined) await this.#calls.run((attempt) => sendReceipt(attempt, receipt));
+  }
+
+  async restoreBackup(file: Uint8Array, proof?: RestoreProof): Promise<void> {
+    const send = (attempt: Attempt) => sendBackup(attempt, file, proof).then(() => undefined);
     const failed = (await this.#atEach(this.#calls.connector.endpoints, send)).find(Boolean);
     if (failed !== undefined) throw failed.error;
   }

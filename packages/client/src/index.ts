@@ -91,7 +91,7 @@ export {
   type SecretList,
   type SecretStatus,
 } from './owner/secrets.ts';
-export type { SavedBackup } from './owner/backup.ts';
+export type { RestoreProof, SavedBackup } from './owner/backup.ts';
 export type { ChangeVolumeRequest, VolumeList, VolumeStatus } from './owner/volume-admin.ts';
 export {
   volumeRefusalOf,

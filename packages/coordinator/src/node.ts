@@ -23,7 +23,7 @@ import {
   type ChannelProver,
 } from '@witan/transport';
 import { CallStore } from './calls/store.ts';
-import { capacityFor } from './capacity.ts';
+import { capacityFor, memoryGauges } from './capacity.ts';
 import { withAddresses, type CoordinatorConfig } from './config.ts';
 import { CoordinatorError } from './errors.ts';
 import { KeeperAccess } from './floor/access.ts';
@@ -58,6 +58,8 @@ import type { OperatorsPort } from './monitoring/http-server.ts';
 import { viewOf, type ReplicaView } from './monitoring/view.ts';
 import { attestedPeers } from './peers/attested-peers.ts';
 import { PeerNetwork } from './peers/network.ts';
+import { BackupCoverage } from './recovery/backup-coverage.ts';
+import { PendingRestore } from './recovery/pending-restore.ts';
 import { recoveryPorts } from './recovery/ports.ts';
 import { isRotationDue } from './sealing/rotation-due.ts';
 import { sealingGauges, seedWrappingOf, type SeedWrapping } from './sealing/seed-wrapping.ts';
@@ -279,6 +281,7 @@ class Wiring {
     const { counters } = this.#options;
     counters.observe(() => replicaGauges(this.#services, this.#volume.isWaiting));
     observeLimits(this.#services);
+    counters.observe(() => memoryGauges(this.#capacity, this.#volume.stateBytes));
     counters.observe(() => sealingGauges(this.#sealing?.state()));
     counters.observe(() => this.#endorsements.kept?.gauges() ?? {});
     counters.observe(() => floorGauges(this.#floor?.state()));
@@ -420,6 +423,9 @@ class Wiring {
       parseManifest,
       clock: systemClock,
       replica: this.#replica,
+      restore: new PendingRestore(this.#replica, initdata.firstOwners !== undefined),
+      backups: new BackupCoverage(),
+      capacity: this.#capacity,
       writer: new Writer({
         cluster: () => this.#replica.cluster,
         commands: this.#commands,
@@ -472,7 +478,11 @@ class Wiring {
         initializer: this.#rules.workloadVerifier(),
       },
       clock: systemClock,
-      helloClusterId: () => idBytesOf(this.#replica.cluster?.clusterId ?? this.#replica.boundTo),
+      // Clients send no share to a replica that names another cluster than the backup's.
+      helloClusterId: () =>
+        this.#services.restore.isWaiting
+          ? undefined
+          : idBytesOf(this.#replica.cluster?.clusterId ?? this.#replica.boundTo),
       services: (peer) => services[peer.role],
       limits: { connectionsMax: this.#capacity.connectionsMax },
       onEvent: channelLog({
@@ -513,6 +523,7 @@ class Wiring {
     this.#reverification.stop();
     this.#clocks.stop();
     this.#services.calls.stop();
+    this.#services.restore.drop();
     await handOver(this.#replica.cluster);
     this.#keyBroker?.close();
     await this.#replica.stop();

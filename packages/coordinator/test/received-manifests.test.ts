@@ -168,7 +168,7 @@ it('parses a heavy manifest of a recovery only for a valid share', async () => {
   }
   const [own, foreign] = [await deal(), await deal()];
   const send = (progress: object | undefined, share: Secret) => {
-    const context = contextOf({}, { replica: { recoveryProgress: () => progress } });
+    const context = contextOf({}, { restore: { recoveryProgress: () => progress } });
     return outcome(context, HEAVY, byShare(context, share));
   };
   expect(await send(own, own.share)).toBe('parsed');

@@ -63,7 +63,7 @@ export { readSources, type DeploymentFile, type Source } from './yaml/source.ts'
 export { isPinned } from './policy.ts';
 export { asMillis } from './objects/quantity.ts';
 export { isPeerPodClass, PEER_POD_CLASS } from './objects/peer-pods.ts';
-export { BACKUPS_KEPT } from './install/backups.ts';
+export { BACKUPS_KEPT, backupSchedule } from './install/backups.ts';
 export { unsoundCloud, unsupportedGuests } from './objects/runtime-classes.ts';
 export { toYaml } from './yaml/to-yaml.ts';
 export { answersOf, readRequests, type Answer, type RecordedRequest } from './policy/explain.ts';

@@ -30,9 +30,15 @@ const WELL: Metrics = {
   witan_volume_bytes: `${2 ** 31}x180`,
   witan_volume_free_bytes: `${2 ** 30}x180`,
   witan_journal_waiting: '0x180',
+  witan_memory_limit_bytes: '3x180',
+  witan_memory_needed_bytes: '3x180',
+  witan_backup_needed: ['1x180', '0x180', '1x180'],
+  witan_backup_timestamp_seconds: '-9000x180',
   witan_endorsements_fetch_timestamp_seconds: '0x180',
   witan_endorsements_expiry_timestamp_seconds: `${YEAR}x180`,
 };
+
+const OLD_JOB: Metrics = { kube_cronjob_created: ['-20000x180', '_x180', '_x180'] };
 
 const FAULTS: readonly (readonly [string, Metrics, string, readonly string[]])[] = [
   ['a cluster that is well', {}, '3h', []],
@@ -136,6 +142,31 @@ const FAULTS: readonly (readonly [string, Metrics, string, readonly string[]])[]
     '61m',
     ['WitanEndorsementsExpire'],
   ],
+  [
+    'a state that outgrows the memory',
+    { witan_memory_needed_bytes: ['4x180', '3x180', '3x180'] },
+    '16m',
+    ['WitanMemoryShort'],
+  ],
+  ['secrets without a backup', { witan_backup_needed: '1x180' }, '121m', ['WitanBackupMissing']],
+  [
+    'secrets that change right after each hourly backup',
+    { witan_backup_needed: '1x180', witan_backup_timestamp_seconds: '0x59 3600x59 7200x60' },
+    '3h',
+    [],
+  ],
+  [
+    'a job that never ran, while a stranger reports backups',
+    OLD_JOB,
+    '6m',
+    ['WitanBackupJobFails'],
+  ],
+  [
+    'a job that succeeds',
+    { ...OLD_JOB, kube_cronjob_status_last_successful_time: ['0x180', '_x180', '_x180'] },
+    '2h',
+    [],
+  ],
   ['a journal that waited for a moment', { witan_journal_waiting: '0x60 1x0 0x100' }, '61m', []],
 ];
 
@@ -146,10 +177,13 @@ interface Rules {
 const { spec } = parse(readFileSync(join(MONITORING, 'alerts.yaml'), 'utf8')) as { spec: Rules };
 const alerts = spec.groups.flatMap(({ rules }) => rules.map(({ alert }) => alert));
 
+const cronJobOf = (name: string): string =>
+  name.startsWith('kube_') ? ',cronjob="witan-backups"' : '';
+
 function seriesOf(metrics: Metrics): readonly object[] {
   return Object.entries(metrics).flatMap(([name, values]) =>
     [0, 1, 2].map((pod) => ({
-      series: `${name}{namespace="shop",job="witan",pod="witan-${pod}"}`,
+      series: `${name}{namespace="shop",job="witan",pod="witan-${pod}"${cronJobOf(name)}}`,
       values: typeof values === 'string' ? values : values[pod],
     })),
   );

@@ -77,7 +77,7 @@ export type {
   ShareSubmission,
   BackupLog,
 } from './recovery/ports.ts';
-export type { RecoveryProgress } from './recovery/progress.ts';
+export { progressOf, type RecoveryProgress } from './recovery/progress.ts';
 export type { ConfirmAnswer, ConfirmRefusal, ConfirmRequest } from './recovery/reuse.ts';
 export { MARKS_MAX } from './recovery/reused-log.ts';
 export { withoutRecovery } from './recovery/without-recovery.ts';

@@ -34,7 +34,7 @@ import {
   type JoinRequest,
 } from './membership/join.ts';
 import { RecoveryParticipation } from './recovery/participation.ts';
-import type { BackupLog, RecoveryNotice, ShareSubmission } from './recovery/ports.ts';
+import type { BackupLog, PossibleSeed, RecoveryNotice, ShareSubmission } from './recovery/ports.ts';
 import type { RecoveryProgress } from './recovery/progress.ts';
 import { takeFormerLog } from './recovery/reuse.ts';
 import type { Phase, ReplicaOptions } from './replica-options.ts';
@@ -198,12 +198,30 @@ export class Replica {
     return this.#recovery.submit(submission);
   }
 
-  /** @throws ReplicaError REPLICA_NOT_EMPTY if a restore could discard any state */
-  checkEmpty(): void {
+  /** Whether a restore would discard no state. */
+  get isEmpty(): boolean {
     const cluster = this.#cluster;
     const isSettled = cluster !== undefined && (cluster.journalOpen || this.boundTo !== undefined);
     const hasState = this.#options.holdsSealedState || this.#recovery.leftCluster !== undefined;
-    if (isSettled || hasState) throw new ReplicaError('REPLICA_NOT_EMPTY');
+    return !isSettled && !hasState;
+  }
+
+  mayRestore(backup: BackupLog): boolean {
+    // Only a bootstrap shows that all slots are empty. Otherwise anybody could disturb a replica
+    // that is about to join a cluster or its recovery.
+    const isNew = this.#cluster !== undefined || this.#recovery.isRestoring(backup);
+    return this.isEmpty && isNew && this.#custody.mayEnter(backup.claim.held.clusterId);
+  }
+
+  /** See `FullRecovery.tryBackup`. */
+  tryBackup(backup: BackupLog, seed: PossibleSeed): RecoveryProgress['obstacle'] {
+    return this.#recovery.tryBackup(backup, seed);
+  }
+
+  /** Whether another slot has begun to restore this backup. */
+  async isRestoredByPeer(backup: BackupLog): Promise<boolean> {
+    const answers = await probePeers(this.#options, this.peerStatus());
+    return this.#recovery.isRestoredByPeer(backup, answers.values());
   }
 
   /**
@@ -212,12 +230,8 @@ export class Replica {
    * @throws ReplicaError REPLICA_NOT_EMPTY; nothing has changed then
    */
   restore(backup: BackupLog): void {
-    this.checkEmpty();
+    if (!this.mayRestore(backup)) throw new ReplicaError('REPLICA_NOT_EMPTY');
     const { clusterId, index, generation } = backup.claim.held;
-    // Only a bootstrap shows that all slots are empty. Otherwise anybody could disturb a replica
-    // that is about to join a cluster or its recovery.
-    const isNew = this.#cluster !== undefined || this.#recovery.isRestoring(backup);
-    if (!isNew || !this.#custody.mayEnter(clusterId)) throw new ReplicaError('REPLICA_NOT_EMPTY');
     this.#leaveUnsettled();
     this.#custody.bind(clusterId);
     this.#recovery.restore(backup);

@@ -12,6 +12,22 @@ export interface MetricRow {
 /** Metrics by name. A counter `x` is exposed as `witan_x_total`, and any other as `witan_x`. */
 export const METRICS = {
   applied_index: { kind: 'gauge', help: 'Highest log index applied by this replica.' },
+  backup_needed: {
+    kind: 'gauge',
+    help: '1 if this replica knows of no stored backup with the current secrets and volume keys.',
+  },
+  backup_timestamp_seconds: {
+    kind: 'gauge',
+    help: 'When a caller last reported a stored backup to this process; 0 if none has.',
+  },
+  memory_limit_bytes: {
+    kind: 'gauge',
+    help: 'The memory limit that this replica divides up; 8 GiB if it is larger or unknown.',
+  },
+  memory_needed_bytes: {
+    kind: 'gauge',
+    help: 'The memory limit, in steps of 1 GiB, that fits the state, all connections and a flood.',
+  },
   certificates_issued: {
     kind: 'counter',
     help: 'Workload certificates issued by this replica.',

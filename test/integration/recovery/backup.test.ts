@@ -60,6 +60,25 @@ describe('a backup', () => {
     expect(again.stderr).toContain('CLI_FILE_EXISTS');
   });
 
+  it('is asked for until one with the current secrets is stored', async () => {
+    const doctor = async (): Promise<string> => (await witan('config', 'doctor')).stdout;
+    expect(await doctor()).toMatch(/ok +backup +127\.0\.0\.1 reported a backup/);
+    const client = await clientOf(test.current.cluster);
+    const outdated = await client.saveBackup();
+    await writeFile(path('value'), 'a value');
+    const value = ['--from-file', path('value'), '--owner-key', test.current.ownerKeyFile];
+    expect((await witan('config', 'secret', 'set', 'new', ...value)).code).toBe(0);
+    await client.confirmBackup(outdated);
+    await client.saveBackup();
+    client.close();
+    expect((await witan('config', 'backup', 'save', path('value', 'unwritable'))).code).not.toBe(0);
+    expect(await doctor()).toMatch(/warning +backup.*\n.*witan backup schedule/);
+    // As the scheduled job, which has verified nothing before.
+    const trust = ['--reference-values', test.current.manifestFile];
+    await witan('job', 'backup', 'save', path('current.backup'), ...trust);
+    expect(await doctor()).toMatch(/ok +backup/);
+  });
+
   it('is not restored over a running cluster, even by a client that does not check', async () => {
     expect((await restore('config', ...key('bob'))).stderr).toContain('CLI_RESTORE_TARGET_IN_USE');
     const client = await clientOf(test.current.cluster);
@@ -91,7 +110,7 @@ describe('a backup', () => {
   });
 
   it('is restored once a threshold of owners accepts the loss (I6, I7, I8)', async () => {
-    // Another backup of this cluster gives way, but only until the first share.
+    // Another backup of this cluster gives way, and cannot displace an owner's.
     const [stranger, other] = [
       await clientOf(test.current.cluster),
       await readFile(path('other.backup')),

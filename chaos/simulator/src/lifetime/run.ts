@@ -34,7 +34,7 @@ export interface LifetimeResult {
 const MINUTES = 1440;
 const MONTH = 30;
 const YEAR = 12 * MONTH;
-/** A replica has 1 GiB, and holds the state, a snapshot of it, and its connections. */
+/** Half of the largest snapshot that replicas accept. */
 const SNAPSHOT_BYTES_MAX = 256 * 2 ** 20;
 /** Every second day from the start of a year, because finished Jobs block a step for a day. */
 const YEARLY_STEPS = [

@@ -6,7 +6,7 @@ import { Violation } from './violation.ts';
 const ELEMENTS = ['{},', '0,'];
 /** Just below the size limit of a manifest. */
 const MANIFEST_BYTES = 15_000_000;
-/** Half of a replica's memory limit. */
+/** Half of the smallest memory limit of a replica. */
 const GROWTH_MIB_MAX = 512;
 const FLOOD_MS = 3_000;
 

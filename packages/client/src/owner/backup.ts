@@ -1,5 +1,5 @@
 /** Downloads and uploads backup files. */
-import { bytesEqual, type Crypto } from '@witan/core';
+import { bytesEqual, type Crypto, type Secret } from '@witan/core';
 import {
   BACKUP_BYTES_MAX,
   BACKUP_CHUNK_BYTES,
@@ -18,6 +18,18 @@ import { refuseBelow } from '../trust/refuse-below.ts';
 export interface SavedBackup {
   readonly file: Uint8Array;
   readonly header: BackupHeader;
+  /** For `confirmBackup`. Absent from Coordinators before version 0.4.0. */
+  readonly receipt?: Uint8Array;
+}
+
+/** Gives an upload precedence over those of callers without a key. */
+export interface RestoreProof {
+  /** That of the backup. */
+  readonly recoveryHeader: Uint8Array;
+  /** One of its shares, as in `ShareSubmission`. */
+  readonly share: Secret;
+  /** Detached JWS over `restoreBytes`, for an installation that names its first owners. */
+  readonly signatures?: readonly Uint8Array[];
 }
 
 /**
@@ -32,10 +44,13 @@ export async function fetchBackup(
   const { floor } = anchors.known;
   const chunks: Uint8Array[] = [];
   let bytes = 0;
+  let receipt: Uint8Array = new Uint8Array();
   const { saveBackup } = BackupService.method;
-  for await (const { chunk } of connection.stream(saveBackup, streamOf([{ described: true }]), {
+  for await (const part of connection.stream(saveBackup, streamOf([{ described: true }]), {
     timeoutMs,
   })) {
+    const { chunk } = part;
+    ({ receipt } = part);
     bytes += chunk.byteLength;
     if (chunk.byteLength === 0 || bytes > BACKUP_BYTES_MAX) throw malformed();
     chunks.push(chunk);
@@ -48,18 +63,33 @@ export async function fetchBackup(
     throw new ClientError('CLIENT_PIN_MISMATCH', { anchor: 'history key' });
   }
   if (floor !== undefined) refuseBelow(compareToFloor(header.floor, floor));
-  return { file, header };
+  return { file, header, ...(receipt.byteLength > 0 && { receipt }) };
+}
+
+/** @throws RemoteError, TransportError */
+export async function sendReceipt(
+  { connection, timeoutMs }: Attempt,
+  receipt: Uint8Array,
+): Promise<void> {
+  await connection.unary(BackupService.method.confirmBackup, { receipt }, { timeoutMs });
 }
 
 /** @throws RemoteError, TransportError */
 export async function sendBackup(
   { connection, timeoutMs }: Attempt,
   file: Uint8Array,
+  given?: RestoreProof,
 ): Promise<void> {
+  const proof = given && {
+    recoveryHeader: given.recoveryHeader,
+    share: given.share.expose(),
+    signatures: [...(given.signatures ?? [])],
+  };
   const chunks = Array.from(
     { length: Math.ceil(file.byteLength / BACKUP_CHUNK_BYTES) },
     (_, at) => ({
       chunk: file.subarray(at * BACKUP_CHUNK_BYTES, (at + 1) * BACKUP_CHUNK_BYTES),
+      ...(at === 0 && proof && { proof }),
     }),
   );
   const call = connection.stream(BackupService.method.restoreBackup, streamOf(chunks), {

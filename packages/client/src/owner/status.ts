@@ -75,6 +75,8 @@ export interface ReplicaStatus {
   readonly refusedAttestations?: readonly RefusedAttestation[];
   /** Coordinators that the replica's initdata lists under `peers`, and the manifest does not. */
   readonly retiredPeers?: readonly string[];
+  /** The address that last reported a stored backup to the replica. */
+  readonly backupConfirmedBy?: string;
 }
 
 /** Attestations that a replica refused for the same reasons. */
@@ -213,6 +215,7 @@ export async function fetchStatus(
     ...(wire.sealing === undefined ? {} : { sealing: sealingView(wire.sealing) }),
     ...(wire.floorKeeper === undefined ? {} : { floorKeeper: floorView(wire.floorKeeper) }),
     ...retiredPeersFromWire(wire.retiredPeers),
+    ...(wire.backupConfirmedBy !== '' && { backupConfirmedBy: plain(wire.backupConfirmedBy) }),
     ...(refusedAttestations.length > 0 && { refusedAttestations }),
   };
 }

@@ -129,6 +129,8 @@ const COORDINATOR_ERRORS = {
   // Backups and recovery
   BACKUP_BUSY:
     'another backup is being transferred, or the seed has just changed; run the command again',
+  BACKUP_NEEDS_MEMORY:
+    'the replicas have too little memory for this backup; install them with the expected limit, using --memory',
   BACKUP_TIMED_OUT: 'the transfer took too long; run the command closer to the cluster',
   NO_RECOVERY_OWNERS:
     'nobody could decrypt a backup; add an owner with the role recovery to the manifest',

@@ -36,6 +36,7 @@ export function replicaGauges(context: ServiceContext, journalWaits: boolean): G
     generation: cluster.generation,
     epoch: cluster.epoch,
     encrypted_volumes: cluster.state.machine.volumes.size,
+    ...context.backups.gauges(cluster.state.machine),
     reused_index: cluster.reusedIndex,
     ...(rootCertificate === undefined
       ? {}

@@ -218,6 +218,17 @@ export class CollectedShares implements RecoveryShares {
   }
 }
 
+/** Tries a share on headers, and keeps nothing. @throws KeysError KEYS_SHARE_* */
+export function checkShare(headers: readonly Uint8Array[], share: Secret): void {
+  const trial = new CollectedShares();
+  try {
+    for (const header of headers) trial.learn(header);
+    trial.add(share);
+  } finally {
+    trial.wipe();
+  }
+}
+
 function worthOf({ seed, verdict }: ShareSet): number {
   if (seed === undefined) return 1;
   return { opens: 3, untried: 2, 'opens nothing': 0 }[verdict];

@@ -7,10 +7,13 @@ import type { StateView } from '@witan/state-machine';
 import type { Metrics } from '@witan/telemetry';
 import { networkOf, PublicError, type AttestedPeer } from '@witan/transport';
 import type { CallStore } from '../calls/store.ts';
+import type { Capacity } from '../capacity.ts';
 import type { OldPods } from '../evidence/old-pods.ts';
 import type { PeerClaims, Rules } from '../evidence/rules.ts';
 import type { PeerNetwork } from '../peers/network.ts';
 import type { FloorState } from '../floor/checkpoint-writer.ts';
+import type { BackupCoverage } from '../recovery/backup-coverage.ts';
+import type { PendingRestore } from '../recovery/pending-restore.ts';
 import type { SealingState } from '../sealing/seed-wrapping.ts';
 import type { RevocationsOf } from './trust/revocations.ts';
 import type { Signing, WireSigned } from './trust/signing.ts';
@@ -19,6 +22,9 @@ import type { Writer } from './write/writer.ts';
 
 export interface ServiceContext {
   readonly replica: Replica;
+  readonly restore: PendingRestore;
+  readonly backups: BackupCoverage;
+  readonly capacity: Capacity;
   readonly writer: Writer;
   readonly signing: Signing;
   readonly revocationsOf: RevocationsOf;

@@ -28,6 +28,8 @@ export interface Leadership {
 
 /** Periodically checks the volume of one slot. */
 export class VolumeWatch {
+  /** The size of the last snapshot. */
+  stateBytes: number = 0;
   readonly #path: string;
   readonly #reports: Pick<VolumeWatchOptions, 'log' | 'counters'>;
   readonly #timer: NodeJS.Timeout;
@@ -108,6 +110,7 @@ export class VolumeWatch {
 
   /** Every log begins with a snapshot, so a volume that is too small shows at the start. */
   async #compare(stateBytes: number): Promise<void> {
+    this.stateBytes = stateBytes;
     const found = (await roomAt(this.#path))?.byteLength;
     if (this.#hasWarned || found === undefined || found >= leastBytes(stateBytes)) return;
     this.#hasWarned = true;

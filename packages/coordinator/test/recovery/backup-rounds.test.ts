@@ -3,15 +3,19 @@ import { expect, it } from 'vitest';
 import { BackupRounds } from '../../src/services/owner/backup-rounds.ts';
 
 /** Each file ends with the number of its snapshot. */
-function downloads() {
-  const world = { nowMs: 0, snapshots: 0, isDown: false };
+function downloads(bytesMax = 0) {
+  const world = { snapshots: 0, isDown: false };
   const take = () => {
     if (world.isDown) return Promise.reject(new Error('no leader'));
     world.snapshots += 1;
     const state = Uint8Array.of(world.snapshots);
-    return Promise.resolve({ described: [Uint8Array.of(0), state], plain: [state] });
+    return Promise.resolve({
+      described: [Uint8Array.of(0), state],
+      plain: [state],
+      receipt: state,
+    });
   };
-  return { world, rounds: new BackupRounds(take, () => world.nowMs) };
+  return { world, rounds: new BackupRounds(take, bytesMax) };
 }
 
 async function rest(reader: ReturnType<BackupRounds['read']>): Promise<unknown[]> {
@@ -20,31 +24,46 @@ async function rest(reader: ReturnType<BackupRounds['read']>): Promise<unknown[]
   return firstBytes;
 }
 
-it('lets a reader finish, and gives all who waited one newer snapshot (I5, I10)', async () => {
+async function stalled(rounds: BackupRounds, host: string) {
+  const reader = rounds.read('described', host);
+  await reader.next();
+  return reader;
+}
+
+it('gives new callers one newer snapshot, without waiting for a reader (I5)', async () => {
   const { rounds } = downloads();
-  const first = rounds.read('described');
-  await first.next();
-  const waiting = [rest(rounds.read('described')), rest(rounds.read('plain'))];
-  // The same wait as theirs, on an idle replica.
-  await rest(downloads().rounds.read('plain'));
+  const first = await stalled(rounds, 'stranger');
+  const later = [rest(rounds.read('described', 'a')), rest(rounds.read('plain', 'b'))];
+  expect(await Promise.all(later)).toEqual([[0, 2], [2]]);
   expect(await rest(first)).toEqual([1]);
-  expect(await Promise.all(waiting)).toEqual([[0, 2], [2]]);
 });
 
-it('ends a slow download only when another is waiting', async () => {
-  const { rounds, world } = downloads();
-  const [slow, stalled] = [rounds.read('described'), rounds.read('described')];
-  await Promise.all([slow.next(), stalled.next()]);
-  world.nowMs = 6_000;
-  expect(await rest(slow)).toEqual([1]);
-  expect(await rest(rounds.read('plain'))).toEqual([2]);
-  await expect(rest(stalled)).rejects.toMatchObject({ code: 'BACKUP_TIMED_OUT' });
+it.for([
+  [0, 1],
+  [6, 2],
+] as const)(
+  'ends only the greediest address’s downloads, in %d bytes (I10)',
+  async ([max, kept]) => {
+    const { rounds } = downloads(max);
+    const owner = await stalled(rounds, 'owner');
+    const strangers = [];
+    while (strangers.length < 4) strangers.push(await stalled(rounds, 'stranger'));
+    expect(await rest(owner)).toEqual([1]);
+    for (const reader of strangers.slice(0, -kept))
+      await expect(rest(reader)).rejects.toMatchObject({ code: 'BACKUP_TIMED_OUT' });
+    for (const reader of strangers.slice(-kept)) expect(await rest(reader)).toHaveLength(1);
+  },
+);
+
+it('sends the receipt only with the last chunk', async () => {
+  const parts = await Array.fromAsync(downloads().rounds.read('described', 'a'));
+  expect(parts.map((part) => 'receipt' in part)).toEqual([false, true]);
 });
 
 it('continues after a snapshot has failed', async () => {
   const { rounds, world } = downloads();
   world.isDown = true;
-  await expect(rest(rounds.read('plain'))).rejects.toThrow('no leader');
+  await expect(rest(rounds.read('plain', 'a'))).rejects.toThrow('no leader');
   world.isDown = false;
-  expect(await rest(rounds.read('plain'))).toEqual([1]);
+  expect(await rest(rounds.read('plain', 'a'))).toEqual([1]);
 });

@@ -2,10 +2,18 @@
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clusterId, epoch, generation, incarnationId, slotName, unixMillis } from '@witan/core';
-import { nodeCrypto } from '@witan/keys';
-import { BACKUP_CHUNK_BYTES, backupPrefix, NO_TRANSITION, readBackup } from '@witan/manifest';
-import { ReplicaError, type BackupLog } from '@witan/replica';
+import { dealShares, encodeShare, nodeCrypto, openShare, seedFromBytes, spkiOf } from '@witan/keys';
+import {
+  BACKUP_CHUNK_BYTES,
+  backupPrefix,
+  encodeRecoveryHeader,
+  NO_TRANSITION,
+  readBackup,
+} from '@witan/manifest';
+import type { BackupLog, Replica } from '@witan/replica';
+import { capacityFor } from '../../src/capacity.ts';
 import { backupLog } from '../../src/recovery/backup-log.ts';
+import { PendingRestore } from '../../src/recovery/pending-restore.ts';
 import { backupService } from '../../src/services/owner/backup.ts';
 import type { ServiceContext } from '../../src/services/context.ts';
 
@@ -13,6 +21,25 @@ const STATE_BYTES_MAX = 512 * 1024 * 1024;
 const self = incarnationId('5e'.repeat(32));
 const state = Buffer.from('any bytes, such as the public key of a replica');
 const stateSha256 = createHash('sha256').update(state).digest();
+
+const owner = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
+const [own, other] = [await deal(), await deal()];
+
+/** @returns a maker of proofs, because the service wipes each */
+async function deal() {
+  const header = await dealShares({
+    seed: seedFromBytes(new Uint8Array(32).fill(1)),
+    clusterId: clusterId('c1'.repeat(32)),
+    resharing: 1,
+    threshold: 1,
+    owners: [spkiOf(owner)],
+  });
+  const share = await openShare(header.shares[0]?.jwe ?? '', owner);
+  return () => ({
+    recoveryHeader: encodeRecoveryHeader(header),
+    share: encodeShare(share).expose(),
+  });
+}
 
 /** A backup of `state` under a new key. */
 function selfSigned(): Buffer {
@@ -32,7 +59,7 @@ function prefixOf(stateBytes: number, digest: Uint8Array): Uint8Array {
     term: 1,
     timeMs: unixMillis(0),
     slots: [slotName('witan-0')],
-    recoveryHeader: new Uint8Array(),
+    recoveryHeader: own().recoveryHeader,
     historyPublicKey: publicKey.export({ type: 'spki', format: 'der' }),
     stateBytes,
     stateSha256: digest,
@@ -56,24 +83,28 @@ describe('an uploaded backup', () => {
   });
 
   /** The service of an empty replica. An upload is `start`, followed by zeros. */
-  function emptyReplica() {
+  function emptyReplica(limitBytes = 0) {
     const restored: BackupLog[] = [];
     const replica = {
-      checkEmpty: vi.fn<() => void>(),
+      isEmpty: true,
+      mayRestore: () => true,
       peerStatus: () => ({ self: { incarnation: self } }),
       restore: (backup: BackupLog) => restored.push(backup),
     };
-    const { methods } = backupService({ replica, crypto: nodeCrypto } as unknown as ServiceContext);
+    const restore = new PendingRestore(replica as unknown as Replica, false);
+    onTestFinished(() => restore.drop());
+    const context = { replica, restore, capacity: capacityFor(limitBytes), crypto: nodeCrypto };
+    const { methods } = backupService(context as unknown as ServiceContext);
     const method = methods.find((one) => one.method.localName === 'restoreBackup');
     const handle = method?.handle as (all: unknown) => Promise<unknown>;
-    const upload = async (start: Uint8Array, zeros = 0) => {
+    const upload = async (start: Uint8Array, zeros = 0, proof?: object) => {
       let chunks = 0;
-      async function* requests(): AsyncGenerator<{ chunk: Uint8Array }> {
+      async function* requests(): AsyncGenerator<object> {
         const chunk = await Promise.resolve(new Uint8Array(BACKUP_CHUNK_BYTES));
         chunk.set(start);
         for (let left = start.length + zeros; left > 0; left -= chunk.length) {
           chunks += 1;
-          yield { chunk: chunk.subarray(0, left) };
+          yield { chunk: chunk.subarray(0, left), proof };
           chunk.fill(0);
         }
       }
@@ -88,35 +119,68 @@ describe('an uploaded backup', () => {
 
   it('keeps no reference to its messages, which can be padded to any size (I10)', async () => {
     const { restored, upload } = emptyReplica();
-    await upload(selfSigned());
+    await upload(selfSigned(), 0, own());
     expect(restored).toHaveLength(1);
   });
 
-  it('is dropped if it stalls until the replica has a state of its own (I10)', async () => {
+  /** Begins the largest upload. @returns a function that sends another chunk */
+  async function stall(handle: (all: unknown) => Promise<unknown>, proof?: object) {
+    const [begun, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    async function* requests(): AsyncGenerator<object> {
+      const chunk = new Uint8Array(BACKUP_CHUNK_BYTES);
+      chunk.set(prefixOf(STATE_BYTES_MAX, stateSha256));
+      yield { chunk, proof };
+      begun.resolve();
+      await resumed.promise;
+      yield { chunk };
+    }
+    const outcome = handle(requests());
+    await Promise.race([begun.promise, outcome]);
+    return () => {
+      resumed.resolve();
+      return outcome;
+    };
+  }
+
+  it('binds nothing and keeps nobody out without a proof', async () => {
+    const { upload, handle, restored } = emptyReplica();
+    const resume = await stall(handle);
+    expect(await upload(selfSigned())).toMatchObject({ code: 'ok' });
+    await expect(resume()).rejects.toMatchObject({ code: 'BACKUP_BUSY' });
+    expect(restored).toEqual([]);
+    await upload(selfSigned(), 0, own());
+    expect(restored).toHaveLength(1);
+  });
+
+  it('keeps strangers out with a proof, until the replica has a state (I10)', async () => {
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());
     const { upload, replica, handle } = emptyReplica();
-    const { promise: resumed, resolve: resume } = Promise.withResolvers<void>();
-    async function* stalling(): AsyncGenerator<{ chunk: Uint8Array }> {
-      const chunk = new Uint8Array(BACKUP_CHUNK_BYTES);
-      chunk.set(prefixOf(STATE_BYTES_MAX, stateSha256));
-      yield { chunk };
-      await resumed;
-      yield { chunk };
-    }
-    const stalled = handle(stalling());
-    await vi.advanceTimersByTimeAsync(5000);
+    const resume = await stall(handle, own());
+    await vi.advanceTimersByTimeAsync(500_000);
     expect(await upload(selfSigned())).toMatchObject({ code: 'BACKUP_BUSY' });
-    replica.checkEmpty.mockImplementation(() => {
-      throw new ReplicaError('REPLICA_NOT_EMPTY');
-    });
+    replica.isEmpty = false;
     await vi.advanceTimersByTimeAsync(5000);
     // Only one transfer holds memory, so another can begin only if this one has none.
-    replica.checkEmpty.mockImplementationOnce(() => undefined);
-    expect(await upload(Buffer.alloc(4))).not.toMatchObject({ code: 'BACKUP_BUSY' });
-    resume();
-    await expect(stalled).rejects.toMatchObject({ code: 'REPLICA_NOT_EMPTY' });
+    replica.isEmpty = true;
+    expect(await upload(Buffer.alloc(4))).toMatchObject({ code: 'BACKUP_INVALID' });
+    replica.isEmpty = false;
+    await expect(resume()).rejects.toMatchObject({ code: 'REPLICA_NOT_EMPTY' });
     expect(vi.getTimerCount()).toBe(0);
+  });
+
+  it('is refused with the proof or the share of another backup', async () => {
+    const { upload } = emptyReplica();
+    expect((await upload(selfSigned(), 0, other())).code).toBe('BACKUP_INVALID');
+    const mixed = { ...own(), share: other().share };
+    expect((await upload(selfSigned(), 0, mixed)).code).toMatch(/^KEYS_SHARE_/);
+  });
+
+  it('names the memory limit that it needs (I10)', async () => {
+    await expect(stall(emptyReplica(3 * 2 ** 30).handle)).rejects.toMatchObject({
+      code: 'BACKUP_NEEDS_MEMORY',
+      fields: { expected: 'a memory limit of 6Gi', found: '3072Mi' },
+    });
   });
 
   it.for([
@@ -140,7 +204,7 @@ describe('an uploaded backup', () => {
       const prefix = prefixOf(STATE_BYTES_MAX, hash.digest());
       const { restored, upload } = emptyReplica();
       const before = process.memoryUsage().arrayBuffers;
-      expect(await upload(prefix, STATE_BYTES_MAX)).toMatchObject({ code: 'ok' });
+      expect(await upload(prefix, STATE_BYTES_MAX, own())).toMatchObject({ code: 'ok' });
       expect(await upload(prefix, STATE_BYTES_MAX)).toMatchObject({ code: 'ok' });
       expect(await upload(prefixOf(STATE_BYTES_MAX, stateSha256), STATE_BYTES_MAX)).toEqual({
         code: 'REPLICA_NOT_EMPTY',

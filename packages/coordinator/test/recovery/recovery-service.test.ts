@@ -75,7 +75,11 @@ function service(refuse?: ReplicaError) {
     },
     recoveryProgress: () => (refuse === undefined ? progress({ shares: desk.count() }) : undefined),
   };
-  const context = { replica, counters: new Metrics() } as unknown as ServiceContext;
+  const context = {
+    replica,
+    restore: replica,
+    counters: new Metrics(),
+  } as unknown as ServiceContext;
   const registration = recoveryService(context);
   const call = async (name: string, request: object, peer: object): Promise<unknown> => {
     const found = registration.methods.find(({ method }) => method.localName === name);

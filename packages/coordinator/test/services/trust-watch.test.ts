@@ -81,5 +81,5 @@ it.for([
   [2 ** 44, 6144, 5376],
   [0, 6144, 5376],
 ] as const)('fits into a memory limit of %d MiB (I10)', ([mib, connectionsMax, watchesMax]) => {
-  expect(capacityFor(mib * 2 ** 20)).toEqual({ connectionsMax, watchesMax });
+  expect(capacityFor(mib * 2 ** 20)).toMatchObject({ connectionsMax, watchesMax });
 });

@@ -1,6 +1,6 @@
 /**
- * Scheduled backups, for Coordinators that have no disks. The job is an ordinary pod and needs no
- * key: a backup is sealed, and owners verify it before they restore it.
+ * Scheduled backups. The job is an ordinary pod and needs no key: a backup is sealed, and owners
+ * verify it before they restore it.
  */
 import type { Fields } from '../fields.ts';
 import type { Explained } from './document.ts';
@@ -10,13 +10,33 @@ import { GRPC_PORT, type InstallSettings } from './settings.ts';
 export const BACKUPS_KEPT = 16;
 const USER = 65_532;
 
-/** @param hostData the digest of the Coordinators' initdata */
+/** Where the job runs, and the size of its volume. */
+type Place = Pick<InstallSettings, 'name' | 'namespace' | 'storage' | 'storageClass' | 'placement'>;
+
+/** What the job runs, and whom it trusts. */
+interface BackupJob {
+  /** The CLI's image. */
+  readonly image: string;
+  /** The reference values of the Coordinators. */
+  readonly coordinators: readonly unknown[];
+}
+
+/** For Coordinators that have no disks. @param hostData the digest of their initdata */
 export function backupObjects(settings: InstallSettings, hostData: string): readonly Explained[] {
-  const { backups, namespace, storage, storageClass } = settings;
+  const { backups } = settings;
   if (backups === undefined) return [];
+  const coordinators = backups.coordinators.map((values) => ({ ...values, initData: hostData }));
+  return backupSchedule(settings, { ...backups, coordinators });
+}
+
+/** The claim, the ConfigMap and the CronJob, all named `NAME-backups`. */
+export function backupSchedule(
+  settings: Place,
+  { image, coordinators }: BackupJob,
+): readonly Explained[] {
+  const { namespace, storage, storageClass } = settings;
   // Without the Coordinators' labels, so that deleting by label keeps the backups.
   const metadata = { name: `${settings.name}-backups`, namespace };
-  const coordinators = backups.coordinators.map((values) => ({ ...values, initData: hostData }));
   const claim = {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
@@ -28,7 +48,7 @@ export function backupObjects(settings: InstallSettings, hostData: string): read
     },
   };
   const data = { 'values.json': JSON.stringify({ coordinators }) };
-  const template = { spec: podSpec(settings, backups.image, metadata.name) };
+  const template = { spec: podSpec(settings, image, metadata.name) };
   const spec = {
     schedule: '17 * * * *',
     concurrencyPolicy: 'Replace',
@@ -47,7 +67,7 @@ export function backupObjects(settings: InstallSettings, hostData: string): read
   ];
 }
 
-function podSpec(settings: InstallSettings, image: string, name: string): Fields {
+function podSpec(settings: Place, image: string, name: string): Fields {
   const container = {
     name: 'backup',
     image,

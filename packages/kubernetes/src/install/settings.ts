@@ -57,6 +57,8 @@ export interface InstallSettings {
   /** Undefined: the cluster's default. */
   readonly storageClass: string | undefined;
   readonly placement?: Placement;
+  /** Memory limit of each replica. Default: `memoryOf`. */
+  readonly memory?: string | undefined;
   /** On Azure: the CLI's image, and the Coordinators' reference values without their digest. */
   readonly backups?: { readonly image: string; readonly coordinators: readonly Fields[] };
   /** The Kubernetes minor version. */
@@ -91,6 +93,14 @@ export interface InstallSettings {
 
 /** Volume size that suffices in the worst case for states of up to 100 MiB. */
 export const STORAGE = '2Gi';
+
+/** Fits the most connections, a flood, and a state of 186 MiB; see docs/install/sizing.md. */
+export const MEMORY = '3Gi';
+
+/** The memory limit of each replica. On Azure, the journal counts as memory. */
+export function memoryOf({ tee, memory }: Pick<InstallSettings, 'tee' | 'memory'>): string {
+  return memory ?? (isOnAzure(tee) ? '4Gi' : MEMORY);
+}
 
 /** Port for attested gRPC. */
 export const GRPC_PORT = 7070;

@@ -23,6 +23,7 @@ import { metadata } from './objects.ts';
 import {
   GRPC_PORT,
   isOnAzure,
+  memoryOf,
   OPERATORS_PORT,
   SERVICE_ACCOUNT_TOKEN,
   SEV_GUEST_DEVICE,
@@ -357,7 +358,7 @@ function container(settings: Described): Fields {
     startupProbe: { ...probe('/startupz'), periodSeconds: 1, failureThreshold: 300 },
     readinessProbe: { ...probe('/readyz'), periodSeconds: 1, failureThreshold: 2 },
     livenessProbe: { ...probe('/livez'), periodSeconds: 10, failureThreshold: 6 },
-    resources: isOnAzure(tee) ? RESOURCES.azure : RESOURCES[isSimulated ? 'simulated' : 'real'],
+    resources: resourcesOf(settings),
     securityContext: {
       allowPrivilegeEscalation: false,
       readOnlyRootFilesystem: true,
@@ -374,16 +375,17 @@ function container(settings: Described): Fields {
 }
 
 /** The limits determine the VM's size, and the launch digest covers its vCPU count. */
-const RESOURCES: Readonly<Record<'simulated' | 'real' | 'azure', Fields>> = {
-  simulated: { requests: { cpu: '100m', memory: '256Mi' }, limits: { memory: '1Gi' } },
-  real: { requests: { cpu: '1', memory: '1Gi' }, limits: { cpu: '1', memory: '1Gi' } },
-  // The journal counts as memory.
-  azure: { requests: { cpu: '1', memory: '1Gi' }, limits: { cpu: '1', memory: '4Gi' } },
-};
+function resourcesOf(settings: Pick<InstallSettings, 'tee' | 'memory'>): Fields {
+  const memory = memoryOf(settings);
+  if (settings.tee === 'simulated')
+    return { requests: { cpu: '100m', memory: '256Mi' }, limits: { memory } };
+  const requests = { cpu: '1', memory: isOnAzure(settings.tee) ? '1Gi' : memory };
+  return { requests, limits: { cpu: '1', memory } };
+}
 
 /** The limits that size a Coordinator's virtual machine on real hardware. */
 export function coordinatorDemand(): PodDemand {
-  const spec = { containers: [{ resources: RESOURCES.real }] };
+  const spec = { containers: [{ resources: resourcesOf({ tee: 'snp' }) }] };
   return podDemand({ value: spec, path: CONTAINER }, { value: {}, path: CONTAINER });
 }
 

@@ -55,6 +55,11 @@ export function isLossName(name: string): boolean {
   return /^(after-[0-9]+-[0-9]+-[0-9a-f]+|through-epoch-[0-9]+)$/.test(name);
 }
 
+/** What a first owner signs to upload a backup with this recovery header. */
+export function restoreBytes(recoveryHeader: Uint8Array): Uint8Array {
+  return new CanonicalWriter().text('witan/restore/v1').bytes(recoveryHeader).finish();
+}
+
 /** The public part of a backup. */
 export interface BackupHeader {
   /** The position of the state in the cluster's history. */

@@ -110,7 +110,7 @@ export class RecoverableLogs {
   }
 
   /**
-   * Adds a backup. Anybody can upload one, so it gives way to the next until a secret has arrived.
+   * Adds a backup. An owner may err, so it gives way to the next until a secret has arrived.
    *
    * @returns false if another one stays
    */
@@ -129,6 +129,12 @@ export class RecoverableLogs {
     this.#setSeed(this.#seed);
     this.#triedWith = [];
     return true;
+  }
+
+  /** Decrypts a backup, and keeps neither it nor the seed. */
+  tryBackup(backup: BackupLog, { seed, clusterId }: PossibleSeed): RecoverableLog | undefined {
+    const log = backup.open(unnumbered(this.#options.crypto, seed, clusterId));
+    return log && this.#replay([log], clusterId, this.#options)[0];
   }
 
   /** The states to report: decrypted if possible, otherwise from the disks' unverified metadata. */
@@ -239,8 +245,7 @@ export class RecoverableLogs {
   }
 
   async #read(seed: SeedBundle, clusterId: ClusterId): Promise<readonly RecoverableLog[]> {
-    const { recovery: ports, onEvent, crypto } = this.#options;
-    const disks = await ports.disks.open(seed);
+    const disks = await this.#options.recovery.disks.open(seed);
     const backup = this.#backup?.open(seed);
     const former = backup === undefined ? disks : [...disks, backup];
     const options = {
@@ -249,6 +254,15 @@ export class RecoverableLogs {
         this.#learnHeader(machine);
       },
     };
+    return this.#replay(former, clusterId, options);
+  }
+
+  #replay(
+    former: readonly OpenedLog[],
+    clusterId: ClusterId,
+    options: Parameters<typeof replayFormerLog>[1],
+  ): readonly RecoverableLog[] {
+    const { onEvent, crypto } = this.#options;
     return former
       .filter((log) => log.clusterId === clusterId)
       .flatMap((log) => {

@@ -1,7 +1,7 @@
 /** `witan backup save`, `verify` and `restore`. */
 import type { PinnedDeployment } from '@witan/client';
 import { CodedError, describeError, toHex } from '@witan/core';
-import type { RecoveryShare } from '@witan/keys';
+import { encodeShare, type RecoveryShare } from '@witan/keys';
 import {
   changesAfter,
   decodeRecoveryHeaderUnverified,
@@ -20,6 +20,7 @@ import { describeConsequences, positionOf } from './consequences.ts';
 import { checkRoot, checkSigner, readBackupFile, type BackupFile } from './file.ts';
 import { readCoordinatorValues } from '../../reference-values/reference-values-file.ts';
 import { parseKeep, pruneBackups } from './prune.ts';
+import { signUpload } from './signatures.ts';
 import { checkTarget } from './target.ts';
 import { parseAccepted, readManifest } from '../../manifests/manifest-file.ts';
 import { connect, storeOf, verifiedCluster } from '../../trust/connect.ts';
@@ -58,8 +59,13 @@ export async function saveBackup(
   const listed = referenceValues === undefined ? [] : await readCoordinatorValues(referenceValues);
   const { client } = await trusted(context, options, listed);
   try {
-    const { file, header } = await client.saveBackup();
+    const saved = await client.saveBackup();
+    const { file, header } = saved;
     await writeOutput({ path, content: file, mode: 0o600 });
+    await client.confirmBackup(saved).catch((error: unknown) => {
+      if (!(error instanceof CodedError)) throw error;
+      context.printer.note(`Warning: the cluster will still ask for a backup: ${error.message}\n`);
+    });
     const deleted =
       keep === undefined ? [] : await pruneBackups(path, header.floor.clusterId, keep);
     for (const old of deleted) context.printer.note(`Deleted ${old}.\n`);
@@ -124,11 +130,12 @@ export async function restoreBackup(
   }
   const loss = changesAfter({ ...header.floor, index: header.floor.commitIndex });
   const accepted = { ...options, acceptMissing: [...(options.acceptMissing ?? []), loss] };
-  await recoverWith(context, accepted, await givenShares(context, header, options), {
+  const given = await givenShares(context, header, options);
+  await recoverWith(context, accepted, given, {
     state: { transitionHash, manifest: restored },
     send: async (manifest) => {
       const next = await check(manifest);
-      await upload(context, options, manifest, backup);
+      await upload(context, options, manifest, backup, given);
       return next;
     },
   });
@@ -167,14 +174,18 @@ async function upload(
   context: CommandContext,
   options: RestoreOptions,
   { coordinators }: ValidatedManifest,
-  { file }: BackupFile,
+  { file, header: { recoveryHeader } }: BackupFile,
+  { shares: [first] }: GivenShares,
 ): Promise<void> {
+  const signatures = await signUpload(context, options, recoveryHeader);
   // A new installation has a cluster ID of its own, and the state is encrypted.
   const client = await connect(context, options, coordinators, {});
+  const share = first && encodeShare(first);
   try {
-    await client.restoreBackup(file);
+    await client.restoreBackup(file, share && { recoveryHeader, share, signatures });
     context.printer.note('Uploaded the backup to all replicas.\n');
   } finally {
+    share?.wipe();
     client.close();
   }
 }

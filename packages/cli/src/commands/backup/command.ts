@@ -18,6 +18,21 @@ export const BACKUP_COMMANDS: readonly Definition[] = [
     exitCodes: VERIFY_CODES,
     run: async (...args) => (await import('./backup.ts')).saveBackup(...args),
   }),
+  command('backup schedule', {
+    description: 'create a CronJob that saves a backup every hour, and wait for the first one',
+    flags: {
+      '--storage <size>': 'size of the volume for the backups (default: the current one, else 2Gi)',
+      '--storage-class <name>': 'StorageClass of that volume (default: the cluster’s)',
+      '--reuse-claim': 'take over an existing claim, and delete its older backups',
+      '--image <image>': 'image of this program (default: from the Coordinators’ registry)',
+      ...MANIFEST,
+      ...CLUSTER,
+      '--timeout <seconds>': { help: 'timeout of each step', default: '300' },
+    },
+    example: 'witan backup schedule --storage 10Gi',
+    exitCodes: VERIFY_CODES,
+    run: async (...args) => (await import('./schedule.ts')).scheduleBackups(...args),
+  }),
   command('backup verify <file>', {
     description:
       'check offline that a backup is complete and signed, and show what a restore would do',
@@ -38,6 +53,7 @@ export const BACKUP_COMMANDS: readonly Definition[] = [
       '--reference-values-from <file>': "guest measurements (default: the manifest's)",
       '--storage <size>': 'volume size of each Coordinator, as for witan install',
       '--storage-class <name>': 'StorageClass of the volumes (default: the cluster’s)',
+      '--memory <size>': 'memory limit of each Coordinator, as for witan install',
       '--kubernetes <version>': 'oldest Kubernetes version to support, as for witan install',
       '--kustomize <dir>': 'write kustomize files instead of YAML',
       '--helm <dir>': 'write a Helm chart instead of YAML',

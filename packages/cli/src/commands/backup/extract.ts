@@ -85,7 +85,7 @@ async function reinstall(
   given: ExtractOptions & InstallOptions,
   simulatedTee: SimulatedTee | undefined,
 ): Promise<{ readonly files: readonly string[]; readonly text: string }> {
-  const { options, installed, peers } = installationOf(contents);
+  const { options, installed, peers } = installationOf(contents, given.memory ?? '');
   const all = { ...options, ...given };
   const isMeasured =
     all.simulated === true || (all.referenceValuesFrom !== undefined && !isOnAzure(all.tee));
@@ -110,7 +110,10 @@ async function reinstall(
 }
 
 /** The options of `install` that the measured configuration reveals. */
-function installationOf(contents: Contents): {
+function installationOf(
+  contents: Contents,
+  memory: string,
+): {
   readonly options: Partial<InstallOptions>;
   readonly installed: Installed;
   readonly peers: readonly unknown[];
@@ -147,7 +150,7 @@ function installationOf(contents: Contents): {
     allowHostReadableLogin: true,
   };
   const installed = {
-    options: { network: networkIn(network) },
+    options: { network: networkIn(network), memory },
     services: installedServices({ sealing, floorKeeper }),
     runtimeClass: isSimulated ? undefined : String(runtimeClassName),
     firstOwners: firstOwners as FirstOwnersJson | undefined,

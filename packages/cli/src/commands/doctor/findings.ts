@@ -3,7 +3,8 @@ import { isTrustFailure, type EndpointStatus, type ReplicaStatus } from '@witan/
 import { describeError } from '@witan/core';
 import { reasonOf } from '../../output/attempt-notes.ts';
 import { VERSION } from '../../version.ts';
-import { limitFindings } from './limits.ts';
+import { backupFindings } from './backups.ts';
+import { limitFindings, memoryFindings } from './limits.ts';
 
 /** The result of one check. */
 export interface Finding {
@@ -73,6 +74,8 @@ export function findingsOf(
     ...statuses.flatMap(volumeOf),
     ...statuses.flatMap(restrictionOf),
     ...limitFindings(statuses),
+    ...statuses.flatMap(memoryFindings),
+    ...backupFindings(statuses),
   ];
 }
 

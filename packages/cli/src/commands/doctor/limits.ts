@@ -47,3 +47,15 @@ export function limitFindings(
       return { check: 'limits', state: used < limit ? 'warning' : 'failed', found, next };
     });
 }
+
+/** Corresponds to the alert WitanMemoryShort. */
+export function memoryFindings({
+  slot,
+  counters,
+}: Pick<ReplicaStatus, 'slot' | 'counters'>): readonly Finding[] {
+  const { memory_limit_bytes: limit = 0, memory_needed_bytes: needed = 0 } = counters;
+  if (needed <= limit) return [];
+  const found = `under full load, ${slot} can exceed its ${Math.floor(limit / 2 ** 20)} MiB`;
+  const next = `run witan upgrade --memory ${needed / 2 ** 30}Gi (docs/install/sizing.md#memory)`;
+  return [{ check: 'memory', state: 'warning', found, next }];
+}

@@ -1,5 +1,5 @@
 /** Defines `witan install`. */
-import { CONTAINER_RUNTIMES, KUBERNETES_MINOR, STORAGE } from '@witan/kubernetes/settings';
+import { CONTAINER_RUNTIMES, KUBERNETES_MINOR, MEMORY, STORAGE } from '@witan/kubernetes/settings';
 import { wrongOption } from '../../errors.ts';
 import { UPDATE_CODES } from '../../exit-codes.ts';
 import { PROCESSOR_KEY_RISK } from '../../protections/processor-key.ts';
@@ -56,6 +56,7 @@ export const COORDINATOR_SETTINGS: Flags = {
   '--allow-old-tdx-kernel':
     'allow a TDX guest kernel before Linux 6.16, on which the host can swap the initdata',
   ...PLACEMENT,
+  '--memory <size>': `memory limit of each Coordinator (default: ${MEMORY}, or 4Gi on Azure)`,
   '--owner <file>': repeatable(
     'public key of an owner who approves the first manifest (default: anyone can set it)',
   ),

@@ -57,6 +57,7 @@ import { firstOwnersFor, warnWithoutOwners, type FirstOwnerOptions } from './fir
 import { nextCommands } from './next-commands.ts';
 import {
   describeChanges,
+  memoryOnTdx,
   mergeOptions,
   settingsOfOptions,
   type RecordedOptions,
@@ -162,6 +163,7 @@ export async function resolveInstallation(
   }
   const network = await mergeNetwork(options, inUse?.options.network);
   const recorded = { ...mergeOptions(options, inUse?.options), network };
+  if (tee === 'tdx' && inUse !== undefined) recorded.memory = memoryOnTdx(options, inUse.options);
   const plain = settingsOfOptions(recorded);
   if (isOnAzure(tee) && plain.replicas === 1) {
     throw usage('--replicas', 'at least 3, because on Azure they keep their data in memory', '1');

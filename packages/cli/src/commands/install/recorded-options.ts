@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { fieldsOf, JsonField } from '@witan/core';
 import { KUBERNETES_MINOR, REPLICAS, STORAGE, type InstallSettings } from '@witan/kubernetes';
 import type { NetworkSettings } from '@witan/kubernetes';
-import type { ContainerRuntime } from '@witan/kubernetes/settings';
+import { MEMORY, type ContainerRuntime } from '@witan/kubernetes/settings';
 import { wrongOption, invalidValues } from '../../errors.ts';
 import { containerRuntimeIn } from '../../reference-values/container-runtime.ts';
 import { flagOf, networkIn } from '../../reference-values/network.ts';
@@ -20,6 +20,7 @@ export interface RecordedOptions {
   readonly replicas: string;
   readonly storage: string;
   readonly storageClass: string;
+  readonly memory: string;
   readonly kubernetes: string;
   readonly registry: string;
   readonly toleration: readonly string[];
@@ -39,6 +40,7 @@ const DEFAULTS: RecordedOptions = {
   replicas: '3',
   storage: STORAGE,
   storageClass: '',
+  memory: '',
   kubernetes: `1.${KUBERNETES_MINOR}`,
   registry: '',
   toleration: [],
@@ -80,7 +82,8 @@ export function readRecordedOptions(value: unknown, service = ''): Partial<Recor
   const fields = new JsonField(value, 'installation', ({ path, expected, found }) =>
     invalidValues(path, expected, typeof found),
   ).object();
-  const entries = KEYS.map((key) => {
+  const keys = KEYS.filter((key) => key !== 'memory' || key in fieldsOf(value));
+  const entries = keys.map((key) => {
     if (key === 'keyBroker') return [key, fields.field(key, false).boolean()];
     if (key === 'containerRuntime') return [key, containerRuntimeIn(value)];
     const field = fields.field(key);
@@ -91,6 +94,23 @@ export function readRecordedOptions(value: unknown, service = ''): Partial<Recor
   return { ...(Object.fromEntries(entries) as RecordedOptions), network };
 }
 
+/**
+ * TDX measures the VM's size in RTMR0, so an installation keeps its memory until it has new values.
+ *
+ * @param previous lacks `memory` if it is of version 0.3.0 or earlier
+ * @throws CliError CLI_USAGE
+ */
+export function memoryOnTdx(
+  given: { readonly memory?: string; readonly referenceValuesFrom?: string },
+  previous: Partial<RecordedOptions>,
+): string {
+  const before = (previous.memory ?? '1Gi') || MEMORY;
+  const memory = (given.memory ?? before) || MEMORY;
+  if (memory === before || given.referenceValuesFrom !== undefined) return memory;
+  const expected = `${before}, or --reference-values-from with the RTMR0 of the new VM size`;
+  throw wrongOption({ option: '--memory', expected, found: memory });
+}
+
 /** The settings that `RecordedOptions` determine. */
 type RecordedSettings = Pick<
   InstallSettings,
@@ -99,6 +119,7 @@ type RecordedSettings = Pick<
   | 'replicas'
   | 'storage'
   | 'storageClass'
+  | 'memory'
   | 'kubernetesMinor'
   | 'placement'
   | 'keyBroker'
@@ -107,7 +128,7 @@ type RecordedSettings = Pick<
 
 /** @throws CliError CLI_USAGE */
 export function settingsOfOptions(options: RecordedOptions): RecordedSettings {
-  const { name, namespace, storage, storageClass, kubernetes } = options;
+  const { name, namespace, storage, storageClass, memory, kubernetes } = options;
   const replicas = Number(options.replicas);
   const invalid = (option: string, expected: string, found: string): Error =>
     wrongOption({ option, expected, found });
@@ -117,12 +138,14 @@ export function settingsOfOptions(options: RecordedOptions): RecordedSettings {
     throw invalid('--replicas', REPLICAS.join(', '), options.replicas);
   }
   if (!QUANTITY.test(storage)) throw invalid('--storage', 'a size such as 1Gi', storage);
+  if (!/^([1-9][0-9]?Gi)?$/.test(memory)) throw invalid('--memory', '1Gi to 99Gi', memory);
   return {
     name,
     namespace,
     replicas,
     storage,
     storageClass: storageClass === '' ? undefined : storageClass,
+    memory: memory === '' ? undefined : memory,
     kubernetesMinor: minorOf(kubernetes),
     placement: placementOf(options),
     keyBroker: options.keyBroker,

@@ -23,6 +23,17 @@ export interface GivenShares {
   readonly unusedKeys?: readonly string[];
 }
 
+/** By command, because a key may need a passphrase or come from a pipe. */
+const opened = new WeakMap<object, Map<string, KeyObject>>();
+
+/** @throws as `readKeyFile` */
+export async function readShareKey(context: CommandContext, path: string): Promise<KeyObject> {
+  const known = opened.get(context.pinned) ?? new Map<string, KeyObject>();
+  const key = known.get(path) ?? (await readKeyFile(context, path, loadShareOwnerPrivateKey));
+  opened.set(context.pinned, known.set(path, key));
+  return key;
+}
+
 /**
  * Reads shares of one cluster. What was decrypted stays in memory.
  *
@@ -36,7 +47,7 @@ export async function readShares(
 ): Promise<GivenShares> {
   const keys: KeyObject[] = [];
   for (const path of keyPaths) {
-    keys.push(await readKeyFile(context, path, loadShareOwnerPrivateKey));
+    keys.push(await readShareKey(context, path));
   }
   const shares: RecoveryShare[] = [];
   const used = new Set<KeyObject>();
@@ -62,7 +73,7 @@ export async function openOwnShares(
 ): Promise<readonly RecoveryShare[]> {
   const shares: RecoveryShare[] = [];
   for (const path of keyPaths) {
-    const key = await readKeyFile(context, path, loadShareOwnerPrivateKey);
+    const key = await readShareKey(context, path);
     const owner = hash('sha256', createPublicKey(key).export({ type: 'spki', format: 'der' }));
     const own = header.shares.find((share) => share.owner === owner);
     if (own === undefined) throw new KeysError('KEYS_SHARE_NOT_FOR_KEY', { fields: { path } });

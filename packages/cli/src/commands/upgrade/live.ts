@@ -20,8 +20,14 @@ export interface Live {
   readonly placement: Placement;
   readonly storage: string;
   readonly storageClass: string;
+  /** The memory limit of each replica. */
+  readonly memory: string | undefined;
   /** The Helm release that manages it, if any. */
   readonly release: string | undefined;
+}
+
+interface Sized {
+  readonly containers?: readonly { resources?: { limits?: { memory?: string } } }[];
 }
 
 interface Claim {
@@ -50,6 +56,7 @@ export async function readLive(steps: Steps, { name, namespace }: Named): Promis
     },
     storage: claim?.resources?.requests?.storage ?? '',
     storageClass: claim?.storageClassName ?? '',
+    memory: (template?.spec as Sized | undefined)?.containers?.[0]?.resources?.limits?.memory,
     release: statefulSet.metadata.annotations?.['meta.helm.sh/release-name'],
   };
 }

@@ -1,75 +1,98 @@
 /**
- * Serves any number of downloads from one copy of the state (I10). All callers that arrive during a
- * round share the next one, whose snapshot is newer than their requests (I5). They wait only for a
- * limited time, so a slow reader cannot keep them out.
+ * Serves downloads from a bounded number of snapshots (I10). Callers that arrive together share
+ * one, which is newer than their requests (I5). Nobody waits for a reader: when memory is short,
+ * the address with the most downloads loses the one that has been idle longest.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { byteLengthOf } from '@witan/core';
 import { PublicError } from '@witan/transport';
 
-/** While others are waiting, a round lasts this long, and longer for a large state. */
-const ROUND_MS = 5_000;
-const BYTES_PER_MS = 100;
-const ROUND_MS_MAX = 120_000;
-const POLL_INTERVAL_MS = 50;
+/** The pause before each snapshot, in which requests gather. */
+const GATHER_MS = 50;
+
+type Form = 'described' | 'plain';
 
 /** The chunks of a backup file, with and without its description. Both share the state's. */
-export type BackupFiles = Readonly<Record<'described' | 'plain', readonly Uint8Array[]>>;
+export interface BackupFiles extends Readonly<Record<Form, readonly Uint8Array[]>> {
+  readonly receipt: Uint8Array;
+}
 
-interface Round {
-  readers: number;
-  /** Present from the snapshot until the round ends. */
+interface Reader {
+  readonly host: string;
+  /** Present from the snapshot until the download ends or gives way. */
   files?: BackupFiles | undefined;
-  endsAtMs: number;
 }
 
 export class BackupRounds {
   readonly #take: () => Promise<BackupFiles>;
-  readonly #nowMs: () => number;
-  #current: Round = { readers: 0, endsAtMs: 0 };
-  #next: { readonly round: Round; readonly started: Promise<void> } | undefined;
+  readonly #bytesMax: number;
+  /** The one that has been idle longest comes first. */
+  readonly #readers = new Set<Reader>();
+  #next: Promise<void> | undefined;
+  #last: Promise<unknown> = Promise.resolve();
 
-  constructor(take: () => Promise<BackupFiles>, nowMs: () => number = () => performance.now()) {
+  /** @param bytesMax for all snapshots; there is always room for two */
+  constructor(take: () => Promise<BackupFiles>, bytesMax: number) {
     this.#take = take;
-    this.#nowMs = nowMs;
+    this.#bytesMax = bytesMax;
   }
 
   /** @throws PublicError BACKUP_TIMED_OUT; any error of `take` */
-  async *read(form: keyof BackupFiles): AsyncGenerator<{ chunk: Uint8Array }> {
-    if (this.#next === undefined) {
-      const next: Round = { readers: 0, endsAtMs: Infinity };
-      this.#next = { round: next, started: this.#start(next) };
-    }
-    const { round, started } = this.#next;
-    round.readers += 1;
+  async *read(
+    form: Form,
+    host: string,
+  ): AsyncGenerator<{ chunk: Uint8Array; receipt?: Uint8Array }> {
+    const reader: Reader = { host };
+    this.#readers.add(reader);
     try {
-      await started;
-      const count = filesOf(round)[form].length;
-      for (let at = 0; at < count; at += 1) yield { chunk: copyOf(round, form, at) };
+      this.#next ??= this.#start(this.#last);
+      this.#last = this.#next.catch(() => undefined);
+      await this.#next;
+      const count = filesOf(reader)[form].length;
+      for (let at = 0; at < count; at += 1) {
+        const chunk = copyOf(reader, form, at);
+        this.#readers.delete(reader);
+        this.#readers.add(reader);
+        yield at < count - 1 ? { chunk } : { chunk, receipt: filesOf(reader).receipt };
+      }
     } finally {
-      round.readers -= 1;
-      if (round.readers === 0) round.files = undefined;
+      this.#remove(reader);
     }
   }
 
-  async #start(round: Round): Promise<void> {
-    const before = this.#current;
-    do await sleep(POLL_INTERVAL_MS);
-    while (before.readers > 0 && this.#nowMs() < before.endsAtMs);
-    before.files = undefined;
-    this.#current = round;
+  async #start(previous: Promise<unknown>): Promise<void> {
+    await previous;
+    await sleep(GATHER_MS);
     this.#next = undefined;
-    round.files = await this.#take();
-    const bytes = round.files.described.reduce((sum, chunk) => sum + chunk.byteLength, 0);
-    round.endsAtMs = this.#nowMs() + Math.min(ROUND_MS + bytes / BYTES_PER_MS, ROUND_MS_MAX);
+    const waiting = [...this.#readers].filter(({ files }) => files === undefined);
+    this.#makeRoom();
+    const files = await this.#take();
+    for (const reader of waiting) reader.files = files;
+  }
+
+  #makeRoom(): void {
+    for (;;) {
+      const active = [...this.#readers].filter(({ files }) => files !== undefined);
+      const sizes = [...new Set(active.map(filesOf))].map((one) => byteLengthOf(one.described));
+      if (sizes.length < 2 || (sizes.length + 1) * Math.max(...sizes) <= this.#bytesMax) return;
+      const byHost = Map.groupBy(this.#readers, ({ host }) => host);
+      const load = ({ host }: Reader): number => byHost.get(host)?.length ?? 0;
+      this.#remove(active.reduce((worst, one) => (load(one) > load(worst) ? one : worst)));
+    }
+  }
+
+  #remove(reader: Reader): void {
+    reader.files = undefined;
+    this.#readers.delete(reader);
   }
 }
 
-function filesOf({ files }: Round): BackupFiles {
+function filesOf({ files }: Reader): BackupFiles {
   if (files !== undefined) return files;
   throw new PublicError('ABORTED', 'BACKUP_TIMED_OUT', 'the transfer took too long');
 }
 
 /** A stalled reader must not keep the whole state alive. */
-function copyOf(round: Round, form: keyof BackupFiles, at: number): Uint8Array {
-  return Uint8Array.from(filesOf(round)[form][at] ?? []);
+function copyOf(reader: Reader, form: Form, at: number): Uint8Array {
+  return Uint8Array.from(filesOf(reader)[form][at] ?? []);
 }

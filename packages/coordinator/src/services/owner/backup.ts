@@ -3,122 +3,36 @@ import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { deflateRaw } from 'node:zlib';
-import {
-  BACKUP_BYTES_MAX,
-  BACKUP_CHUNK_BYTES,
-  encodeRecoveryHeader,
-  ManifestError,
-  readBackup,
-  type Backup,
-  type BackupHeader,
-} from '@witan/manifest';
+import { KeysError } from '@witan/keys';
+import { BACKUP_CHUNK_BYTES, encodeRecoveryHeader, ManifestError } from '@witan/manifest';
 import { BackupService } from '@witan/protocol';
-import { inTurns, ReplicaError, type BackupLog } from '@witan/replica';
+import { inTurns, ReplicaError } from '@witan/replica';
 import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
 import { describeState } from '../../recovery/backup-description.ts';
-import { backupLog } from '../../recovery/backup-log.ts';
 import { nodeScheduler } from '../../scheduler.ts';
+import { BackupReceiver } from './backup-receiver.ts';
 import { BackupRounds, type BackupFiles } from './backup-rounds.ts';
-import { BackupUpload } from './backup-upload.ts';
-import { clusterOf, currentView, type ServiceContext } from '../context.ts';
-
-/** An upload that takes longer gives way to the next one. */
-const TRANSFER_MS_MAX = 120_000;
-/** Interval for checking that an upload can still be used. */
-const UPLOAD_CHECK_MS = 1_000;
-
-/** One upload at a time, because each holds a copy of the state. */
-class Transfer {
-  #current: { readonly startedMs: number; parts: Uint8Array[] } | undefined;
-
-  /** @returns the buffer of the new transfer; it is emptied if another one takes over */
-  begin(): Uint8Array[] {
-    const startedMs = performance.now();
-    if (this.#current !== undefined && startedMs - this.#current.startedMs < TRANSFER_MS_MAX) {
-      throw new PublicError('UNAVAILABLE', 'BACKUP_BUSY', 'another backup is being transferred');
-    }
-    this.#current?.parts.splice(0);
-    this.#current = { startedMs, parts: [] };
-    return this.#current.parts;
-  }
-
-  check(parts: readonly Uint8Array[]): void {
-    if (this.#current?.parts === parts) return;
-    throw new PublicError('ABORTED', 'BACKUP_TIMED_OUT', 'the transfer took too long');
-  }
-
-  end(parts: Uint8Array[]): void {
-    parts.splice(0);
-    if (this.#current?.parts === parts) this.#current = undefined;
-  }
-}
+import { clusterOf, currentView, hostOf, type ServiceContext } from '../context.ts';
 
 export function backupService(context: ServiceContext): ServiceRegistration<PeerClaims> {
-  const rounds = new BackupRounds(() => takeBackup(context));
-  const transfer = new Transfer();
-  const { replica } = context;
-  const logOf = (backup: Backup): BackupLog =>
-    backupLog(backup, replica.peerStatus().self.incarnation);
-  /** The last upload that was accepted. */
-  let accepted: { readonly id: string; readonly bytes: number } | undefined;
-  const isNeeded = (header: BackupHeader): boolean => {
-    if (accepted === undefined) return true;
-    if (logOf({ header, state: new Uint8Array() }).claim.held.incarnation === accepted.id)
-      return false;
-    // Both are in memory until the new one replaces it.
-    if (accepted.bytes + header.stateBytes <= BACKUP_BYTES_MAX) return true;
-    throw new ReplicaError('REPLICA_NOT_EMPTY');
-  };
+  const rounds = new BackupRounds(() => takeBackup(context), context.capacity.downloadBytesMax);
+  const receiver = new BackupReceiver(context);
   return serviceRegistration<typeof BackupService, PeerClaims>(BackupService, {
-    saveBackup: ({ described }) => rounds.read(described ? 'described' : 'plain'),
+    saveBackup: ({ described }, { peer }) =>
+      rounds.read(described ? 'described' : 'plain', hostOf(peer)),
+
+    confirmBackup: async ({ receipt }, { peer }) => {
+      const view = await currentView(context);
+      context.backups.confirm(view, { receipt, timeMs: context.clock.now(), host: hostOf(peer) });
+      return {};
+    },
 
     restoreBackup: async (requests) => {
-      withPublicErrors(() => replica.checkEmpty());
-      await receiveBackup(context, transfer, requests, isNeeded, (file) => {
-        const log = logOf(readBackup(file, context.crypto));
-        replica.restore(log);
-        accepted = { id: log.claim.held.incarnation, bytes: file.byteLength };
-      });
+      await receiver.receive(requests).catch(throwPublicly);
       return {};
     },
   });
-}
-
-/** @param restore takes the complete file, unless `isNeeded` has turned it down */
-async function receiveBackup(
-  { replica, crypto }: ServiceContext,
-  transfer: Transfer,
-  requests: AsyncIterable<{ readonly chunk: Uint8Array }>,
-  isNeeded: (header: BackupHeader) => boolean,
-  restore: (file: Uint8Array) => void,
-): Promise<void> {
-  const parts = transfer.begin();
-  const upload = new BackupUpload(parts, crypto, isNeeded);
-  const step = (run: () => void): void =>
-    withPublicErrors(() => {
-      replica.checkEmpty();
-      transfer.check(parts);
-      run();
-    });
-  // A stalled upload must give up its memory once the replica needs that for a state of its own.
-  const timer = setInterval(() => {
-    try {
-      replica.checkEmpty();
-    } catch {
-      transfer.end(parts);
-    }
-  }, UPLOAD_CHECK_MS);
-  try {
-    for await (const { chunk } of requests) step(() => upload.add(chunk));
-    step(() => {
-      const file = upload.file();
-      if (file !== undefined) restore(file);
-    });
-  } finally {
-    clearInterval(timer);
-    transfer.end(parts);
-  }
 }
 
 async function takeBackup(context: ServiceContext): Promise<BackupFiles> {
@@ -133,6 +47,7 @@ async function takeBackup(context: ServiceContext): Promise<BackupFiles> {
   const position = { floor: machine.floor(), term: cluster.status().term, slots: machine.slots };
   const seedNumber = machine.rotations.seeds.number;
   const description = describeState(machine, context.initdata);
+  const receipt = context.backups.receiptOf(machine);
   const state = await inTurns(cluster.state.snapshotSlices(), nodeScheduler);
   const hash = createHash('sha256');
   const parts: Uint8Array[] = [];
@@ -159,7 +74,7 @@ async function takeBackup(context: ServiceContext): Promise<BackupFiles> {
     ...chunksOf(context.signing.backupPrefix(cluster, { ...common, description: given })),
     ...parts,
   ];
-  return { described: fileWith(packed), plain: fileWith(undefined) };
+  return { described: fileWith(packed), plain: fileWith(undefined), receipt };
 }
 
 function* chunksOf(bytes: Uint8Array): Generator<Uint8Array> {
@@ -168,12 +83,9 @@ function* chunksOf(bytes: Uint8Array): Generator<Uint8Array> {
   }
 }
 
-function withPublicErrors(run: () => void): void {
-  try {
-    run();
-  } catch (error) {
-    if (!(error instanceof ReplicaError) && !(error instanceof ManifestError)) throw error;
-    const status = error instanceof ReplicaError ? 'FAILED_PRECONDITION' : 'INVALID_ARGUMENT';
-    throw new PublicError(status, error.code, error.message, error.fields, error);
-  }
+function throwPublicly(error: unknown): never {
+  const isInvalid = error instanceof ManifestError || error instanceof KeysError;
+  if (!isInvalid && !(error instanceof ReplicaError)) throw error;
+  const status = isInvalid ? 'INVALID_ARGUMENT' : 'FAILED_PRECONDITION';
+  throw new PublicError(status, error.code, error.message, error.fields, error);
 }

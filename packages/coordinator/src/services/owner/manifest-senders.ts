@@ -17,7 +17,7 @@ import {
 import { ReplicaError } from '@witan/replica';
 import type { ApprovedRequest } from '@witan/state-machine';
 import { refuseFirstManifest } from '../../first-owners.ts';
-import { CollectedShares } from '../../recovery/collected-shares.ts';
+import { checkShare } from '../../recovery/collected-shares.ts';
 import { currentView, type ServiceContext } from '../context.ts';
 import { refusalOf, acceptable } from '../refusals.ts';
 import { strandedWorkloads } from '../peer/old-pods.ts';
@@ -104,15 +104,9 @@ export function byApprovals(context: ServiceContext, request: ApprovedRequest): 
 /** For a recovery, whose owners are still sealed. The share is tried on a copy of the headers. */
 export function byShare(context: ServiceContext, share: Secret): CheckSender {
   return () => {
-    const progress = context.replica.recoveryProgress();
+    const progress = context.restore.recoveryProgress();
     if (progress === undefined) throw new ReplicaError('REPLICA_NOT_RECOVERING');
-    const trial = new CollectedShares();
-    try {
-      for (const header of progress.headers) trial.learn(header);
-      trial.add(share);
-    } finally {
-      trial.wipe();
-    }
+    checkShare(progress.headers, share);
     return Promise.resolve('owner');
   };
 }

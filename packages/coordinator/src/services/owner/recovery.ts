@@ -28,7 +28,7 @@ export function recoveryService(context: ServiceContext): ServiceRegistration<Pe
     throw new PublicError('RESOURCE_EXHAUSTED', 'TOO_MANY_SHARES', message, fields);
   };
   const progress = () => {
-    const known = context.replica.recoveryProgress();
+    const known = context.restore.recoveryProgress();
     return known === undefined ? {} : { progress: progressToWire(known) };
   };
   return serviceRegistration<typeof RecoveryService, PeerClaims>(RecoveryService, {
@@ -43,7 +43,7 @@ export function recoveryService(context: ServiceContext): ServiceRegistration<Pe
           inLargeTurn(received, call, () => acceptableManifest(context, received, checkSender));
         const manifest = next && (await parse(next.manifest)).bytes;
         const nextManifest = next && manifest && { ...next, manifest };
-        const { owner } = context.replica.submitShare({ ...submission, nextManifest });
+        const { owner } = context.restore.submitShare({ ...submission, nextManifest });
         context.counters.count('recovery_shares');
         return { owner: fromHex(owner), ...progress() };
       } catch (error) {
@@ -55,7 +55,7 @@ export function recoveryService(context: ServiceContext): ServiceRegistration<Pe
     },
 
     getRecovery: () => {
-      const known = context.replica.recoveryProgress();
+      const known = context.restore.recoveryProgress();
       if (known === undefined) return Promise.resolve({});
       const recoveryHeaders = [...known.headers];
       return Promise.resolve({ progress: progressToWire(known), recoveryHeaders });

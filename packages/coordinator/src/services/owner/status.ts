@@ -35,7 +35,7 @@ export function statusOf(
 ): MessageInitShape<typeof GetStatusResponseSchema> {
   const { replica } = context;
   const standing = replica.peerStatus();
-  const recovery = replica.recoveryProgress();
+  const recovery = context.restore.recoveryProgress();
   const sealing = context.sealing();
   const floor = context.floor();
   const base = {
@@ -79,6 +79,7 @@ export function statusOf(
     generation: BigInt(view.generation),
     issuedIdentities: BigInt(view.issuedCount),
     simulated: isSimulatedCluster(context),
+    backupConfirmedBy: context.backups.confirmedBy,
     limits: limitsOf(context).map(limitToWire),
     members: cluster.members().map((member) => {
       const progress = status.progress.get(member.nodeId);

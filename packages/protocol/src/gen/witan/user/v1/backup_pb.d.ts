@@ -46,6 +46,13 @@ export declare type SaveBackupResponse = Message<"witan.user.v1.SaveBackupRespon
    * @generated from field: bytes chunk = 1;
    */
   chunk: Uint8Array;
+
+  /**
+   * In the last message: identifies the versions of the secrets and keys that the file has.
+   *
+   * @generated from field: bytes receipt = 2;
+   */
+  receipt: Uint8Array;
 };
 
 /**
@@ -53,6 +60,40 @@ export declare type SaveBackupResponse = Message<"witan.user.v1.SaveBackupRespon
  * Use `create(SaveBackupResponseSchema)` to create a new message.
  */
 export declare const SaveBackupResponseSchema: GenMessage<SaveBackupResponse>;
+
+/**
+ * Names a stored backup.
+ *
+ * @generated from message witan.user.v1.ConfirmBackupRequest
+ */
+export declare type ConfirmBackupRequest = Message<"witan.user.v1.ConfirmBackupRequest"> & {
+  /**
+   * From the last message of the download.
+   *
+   * @generated from field: bytes receipt = 1;
+   */
+  receipt: Uint8Array;
+};
+
+/**
+ * Describes the message witan.user.v1.ConfirmBackupRequest.
+ * Use `create(ConfirmBackupRequestSchema)` to create a new message.
+ */
+export declare const ConfirmBackupRequestSchema: GenMessage<ConfirmBackupRequest>;
+
+/**
+ * Empty, also if the secrets have changed since the download.
+ *
+ * @generated from message witan.user.v1.ConfirmBackupResponse
+ */
+export declare type ConfirmBackupResponse = Message<"witan.user.v1.ConfirmBackupResponse"> & {
+};
+
+/**
+ * Describes the message witan.user.v1.ConfirmBackupResponse.
+ * Use `create(ConfirmBackupResponseSchema)` to create a new message.
+ */
+export declare const ConfirmBackupResponseSchema: GenMessage<ConfirmBackupResponse>;
 
 /**
  * A part of the file.
@@ -66,6 +107,13 @@ export declare type RestoreBackupRequest = Message<"witan.user.v1.RestoreBackupR
    * @generated from field: bytes chunk = 1;
    */
   chunk: Uint8Array;
+
+  /**
+   * In the first message. An upload without it gives way to any other.
+   *
+   * @generated from field: witan.user.v1.RestoreProof proof = 2;
+   */
+  proof?: RestoreProof | undefined;
 };
 
 /**
@@ -73,6 +121,40 @@ export declare type RestoreBackupRequest = Message<"witan.user.v1.RestoreBackupR
  * Use `create(RestoreBackupRequestSchema)` to create a new message.
  */
 export declare const RestoreBackupRequestSchema: GenMessage<RestoreBackupRequest>;
+
+/**
+ * Shows that an upload comes from an owner, before any of it is buffered.
+ *
+ * @generated from message witan.user.v1.RestoreProof
+ */
+export declare type RestoreProof = Message<"witan.user.v1.RestoreProof"> & {
+  /**
+   * The recovery header in the file.
+   *
+   * @generated from field: bytes recovery_header = 1;
+   */
+  recoveryHeader: Uint8Array;
+
+  /**
+   * A decrypted share of that header. It is checked and discarded.
+   *
+   * @generated from field: bytes share = 2;
+   */
+  share: Uint8Array;
+
+  /**
+   * Detached JWS over the label `witan/restore/v1` and that header. Those of first owners count.
+   *
+   * @generated from field: repeated bytes signatures = 3;
+   */
+  signatures: Uint8Array[];
+};
+
+/**
+ * Describes the message witan.user.v1.RestoreProof.
+ * Use `create(RestoreProofSchema)` to create a new message.
+ */
+export declare const RestoreProofSchema: GenMessage<RestoreProof>;
 
 /**
  * Confirms that the replica holds the backup.
@@ -103,6 +185,16 @@ export declare const BackupService: GenService<{
     methodKind: "server_streaming";
     input: typeof SaveBackupRequestSchema;
     output: typeof SaveBackupResponseSchema;
+  },
+  /**
+   * Reports that a downloaded file is stored. This affects only the replica's status and metrics.
+   *
+   * @generated from rpc witan.user.v1.BackupService.ConfirmBackup
+   */
+  confirmBackup: {
+    methodKind: "unary";
+    input: typeof ConfirmBackupRequestSchema;
+    output: typeof ConfirmBackupResponseSchema;
   },
   /**
    * Gives a backup file to a replica without any state, which then waits for recovery shares.

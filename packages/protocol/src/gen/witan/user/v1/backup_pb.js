@@ -11,7 +11,7 @@ import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2
  * Describes the file witan/user/v1/backup.proto.
  */
 export const file_witan_user_v1_backup = /*@__PURE__*/
-  fileDesc("Chp3aXRhbi91c2VyL3YxL2JhY2t1cC5wcm90bxINd2l0YW4udXNlci52MSImChFTYXZlQmFja3VwUmVxdWVzdBIRCglkZXNjcmliZWQYASABKAgiIwoSU2F2ZUJhY2t1cFJlc3BvbnNlEg0KBWNodW5rGAEgASgMIiUKFFJlc3RvcmVCYWNrdXBSZXF1ZXN0Eg0KBWNodW5rGAEgASgMIhcKFVJlc3RvcmVCYWNrdXBSZXNwb25zZTLCAQoNQmFja3VwU2VydmljZRJTCgpTYXZlQmFja3VwEiAud2l0YW4udXNlci52MS5TYXZlQmFja3VwUmVxdWVzdBohLndpdGFuLnVzZXIudjEuU2F2ZUJhY2t1cFJlc3BvbnNlMAESXAoNUmVzdG9yZUJhY2t1cBIjLndpdGFuLnVzZXIudjEuUmVzdG9yZUJhY2t1cFJlcXVlc3QaJC53aXRhbi51c2VyLnYxLlJlc3RvcmVCYWNrdXBSZXNwb25zZSgBYgZwcm90bzM");
+  fileDesc("Chp3aXRhbi91c2VyL3YxL2JhY2t1cC5wcm90bxINd2l0YW4udXNlci52MSImChFTYXZlQmFja3VwUmVxdWVzdBIRCglkZXNjcmliZWQYASABKAgiNAoSU2F2ZUJhY2t1cFJlc3BvbnNlEg0KBWNodW5rGAEgASgMEg8KB3JlY2VpcHQYAiABKAwiJwoUQ29uZmlybUJhY2t1cFJlcXVlc3QSDwoHcmVjZWlwdBgBIAEoDCIXChVDb25maXJtQmFja3VwUmVzcG9uc2UiUQoUUmVzdG9yZUJhY2t1cFJlcXVlc3QSDQoFY2h1bmsYASABKAwSKgoFcHJvb2YYAiABKAsyGy53aXRhbi51c2VyLnYxLlJlc3RvcmVQcm9vZiJKCgxSZXN0b3JlUHJvb2YSFwoPcmVjb3ZlcnlfaGVhZGVyGAEgASgMEg0KBXNoYXJlGAIgASgMEhIKCnNpZ25hdHVyZXMYAyADKAwiFwoVUmVzdG9yZUJhY2t1cFJlc3BvbnNlMp4CCg1CYWNrdXBTZXJ2aWNlElMKClNhdmVCYWNrdXASIC53aXRhbi51c2VyLnYxLlNhdmVCYWNrdXBSZXF1ZXN0GiEud2l0YW4udXNlci52MS5TYXZlQmFja3VwUmVzcG9uc2UwARJaCg1Db25maXJtQmFja3VwEiMud2l0YW4udXNlci52MS5Db25maXJtQmFja3VwUmVxdWVzdBokLndpdGFuLnVzZXIudjEuQ29uZmlybUJhY2t1cFJlc3BvbnNlElwKDVJlc3RvcmVCYWNrdXASIy53aXRhbi51c2VyLnYxLlJlc3RvcmVCYWNrdXBSZXF1ZXN0GiQud2l0YW4udXNlci52MS5SZXN0b3JlQmFja3VwUmVzcG9uc2UoAWIGcHJvdG8z");
 
 /**
  * Describes the message witan.user.v1.SaveBackupRequest.
@@ -28,18 +28,39 @@ export const SaveBackupResponseSchema = /*@__PURE__*/
   messageDesc(file_witan_user_v1_backup, 1);
 
 /**
+ * Describes the message witan.user.v1.ConfirmBackupRequest.
+ * Use `create(ConfirmBackupRequestSchema)` to create a new message.
+ */
+export const ConfirmBackupRequestSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_backup, 2);
+
+/**
+ * Describes the message witan.user.v1.ConfirmBackupResponse.
+ * Use `create(ConfirmBackupResponseSchema)` to create a new message.
+ */
+export const ConfirmBackupResponseSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_backup, 3);
+
+/**
  * Describes the message witan.user.v1.RestoreBackupRequest.
  * Use `create(RestoreBackupRequestSchema)` to create a new message.
  */
 export const RestoreBackupRequestSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_backup, 2);
+  messageDesc(file_witan_user_v1_backup, 4);
+
+/**
+ * Describes the message witan.user.v1.RestoreProof.
+ * Use `create(RestoreProofSchema)` to create a new message.
+ */
+export const RestoreProofSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_backup, 5);
 
 /**
  * Describes the message witan.user.v1.RestoreBackupResponse.
  * Use `create(RestoreBackupResponseSchema)` to create a new message.
  */
 export const RestoreBackupResponseSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_backup, 3);
+  messageDesc(file_witan_user_v1_backup, 6);
 
 /**
  * For owners, over a channel on which the Coordinator has proved itself.

@@ -779,6 +779,13 @@ export declare type GetStatusResponse = Message<"witan.user.v1.GetStatusResponse
   limits: GetStatusResponse_Limit[];
 
   /**
+   * The address that last reported a stored backup to this replica. Any caller can do that.
+   *
+   * @generated from field: string backup_confirmed_by = 60;
+   */
+  backupConfirmedBy: string;
+
+  /**
    * Coordinators that this replica's initdata lists under `peers`, and the manifest does not.
    *
    * @generated from field: repeated string retired_peers = 40;

@@ -1,0 +1,174 @@
+/** Restores while callers without an owner's key upload backups too. Two owners are needed. */
+import assert from 'node:assert/strict';
+import { generateKeyPairSync, hash, randomBytes, createPrivateKey, sign } from 'node:crypto';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { beforeAll, expect, it, vi } from 'vitest';
+import type * as Cli from '@witan/cli';
+import type { Client } from '@witan/client';
+import { clusterId, type ClusterId, type Secret } from '@witan/core';
+import { clientOf, waitUntilServing } from '@witan/devcluster';
+import {
+  dealShares,
+  encodeShare,
+  nodeCrypto,
+  openShare,
+  seedFromBytes,
+  spkiFingerprint,
+  spkiOf,
+} from '@witan/keys';
+import {
+  backupPrefix,
+  changesAfter,
+  decodeRecoveryHeaderUnverified,
+  encodeRecoveryHeader,
+  readBackup,
+} from '@witan/manifest';
+import { PROGRAMS } from '@witan/tee-sim';
+import { skipUnless } from '@witan/testkit/needs';
+import { useDeployment } from '../../support/deployment.ts';
+import { recoverySteps } from '../../support/recovery.ts';
+import { hasCommit, unpackRelease } from '../../support/release.ts';
+
+const RELEASE = '0da65d28';
+const withRelease = skipUnless(
+  process.env['WITAN_LONG_TESTS'] === '1' && (await hasCommit(RELEASE)),
+  'needs WITAN_LONG_TESTS=1 and the release commit',
+);
+const NOT_EMPTY = { fields: { remoteCode: 'REPLICA_NOT_EMPTY' } };
+
+interface Manifest {
+  readonly coordinators: readonly object[];
+  readonly owners: readonly { readonly name: string; readonly publicKey: string }[];
+}
+
+const test = useDeployment({ recoveryOwners: { bob: 'p384', carol: 'p256' } });
+const { path, key, witan, phase } = recoverySteps(test);
+const read = (file: string): Manifest => JSON.parse(readFileSync(file, 'utf8')) as Manifest;
+const file = (name: string): Buffer => readFileSync(path(`${name}.backup`));
+const newest = () => readBackup(file('newest'), nodeCrypto);
+
+beforeAll(async () => {
+  const { layout } = test.current.cluster;
+  assert.equal((await witan('config', 'backup', 'save', path('older.backup'))).code, 0);
+  // The same Coordinators, as after install --owner with Alice's key.
+  const manifest = read(test.current.manifestFile);
+  const keys = manifest.owners.filter(({ name }) => name === 'alice').map((one) => one.publicKey);
+  const owned = JSON.stringify({ ...read(layout.initdata), firstOwners: { keys, threshold: 1 } });
+  writeFileSync(path('owned.initdata'), owned);
+  const entry = { ...manifest.coordinators[0], hostData: hash('sha256', owned) };
+  const coordinators = [...manifest.coordinators, entry];
+  for (const one of [test.current.manifestFile, layout.referenceValues])
+    writeFileSync(one, JSON.stringify({ ...read(one), coordinators }));
+  await test.current.set(test.current.manifestFile);
+  assert.equal((await witan('config', 'backup', 'save', path('newest.backup'))).code, 0);
+});
+
+async function reinstall(isOwned: boolean): Promise<void> {
+  const { cluster } = test.current;
+  const program = PROGRAMS.find(({ name }) => name === 'coordinator') ?? assert.fail();
+  const initdataFile = isOwned ? path('owned.initdata') : cluster.layout.initdata;
+  const slots = cluster.slots.map(({ slot }) => slot);
+  for (const slot of slots) await cluster.killSlot(slot);
+  for (const slot of slots) {
+    rmSync(cluster.layout.data(slot), { recursive: true });
+    await cluster.startSlot(slot, { version: { program, initdataFile } });
+  }
+  await phase('founded');
+}
+
+async function withClient<Value>(use: (client: Client) => Promise<Value>): Promise<Value> {
+  const client = await clientOf(test.current.cluster);
+  return await use(client).finally(() => client.close());
+}
+
+const upload = (...args: Parameters<Client['restoreBackup']>): Promise<void> =>
+  withClient((client) => client.restoreBackup(...args));
+
+/** Submits a share for the newest backup. */
+function submit(share: Secret, toAllEndpoints: boolean): Promise<unknown> {
+  const { floor } = newest().header;
+  const acceptMissing = [changesAfter({ ...floor, index: floor.commitIndex })];
+  const submission = { share, floor: undefined, acceptMissing, toAllEndpoints };
+  return withClient((client) => client.submitShare(submission));
+}
+
+async function shareOf(name: string): Promise<Secret> {
+  const own = createPrivateKey(readFileSync(key(name)[1] ?? ''));
+  const { shares } = decodeRecoveryHeaderUnverified(newest().header.recoveryHeader);
+  const found = shares.find(({ owner }) => owner === spkiFingerprint(spkiOf(own)));
+  return encodeShare(await openShare(found?.jwe ?? '', own));
+}
+
+/** The newest backup with a stranger's own shares and signature. */
+async function forge(cluster: ClusterId) {
+  const { header, state } = newest();
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const historyPublicKey = spkiOf(privateKey);
+  const set = { clusterId: cluster, resharing: 1, threshold: 1, owners: [historyPublicKey] };
+  const dealt = await dealShares({ ...set, seed: seedFromBytes(randomBytes(32)) });
+  const recoveryHeader = encodeRecoveryHeader(dealt);
+  const floor = { ...header.floor, clusterId: cluster };
+  const prefix = backupPrefix({ ...header, floor, historyPublicKey, recoveryHeader }, (bytes) =>
+    sign('sha256', bytes, { key: privateKey, dsaEncoding: 'ieee-p1363' }),
+  );
+  const share = encodeShare(await openShare(dealt.shares[0]?.jwe ?? '', privateKey));
+  return { bytes: Buffer.concat([prefix, state]), proof: { recoveryHeader, share } };
+}
+
+function restoreAs(name: string): readonly string[] {
+  const trust = ['--manifest', test.current.manifestFile, '--no-floor'];
+  return ['backup', 'restore', path('newest.backup'), '--accept-loss', ...trust, ...key(name)];
+}
+
+it('is not bound by a forged backup and its share, with first owners (I12)', async () => {
+  await reinstall(true);
+  const forged = await forge(newest().header.floor.clusterId);
+  for (const { bytes, proof } of [await forge(clusterId('ab'.repeat(32))), forged]) {
+    await upload(bytes, proof);
+    await submit(proof.share, true);
+  }
+  await phase('founded');
+  // Bob is no first owner, but his share keeps out uploads without one.
+  expect((await witan('bob', ...restoreAs('bob'), '--wait=0')).code).toBe(6);
+  await expect(upload(file('older'))).rejects.toMatchObject(NOT_EMPTY);
+  await upload(forged.bytes, forged.proof);
+  expect((await witan('alice', ...restoreAs('alice'), '--wait=0')).code).toBe(6);
+  await expect(upload(forged.bytes, forged.proof)).rejects.toMatchObject(NOT_EMPTY);
+  const { stdout, stderr } = await witan('bob', ...restoreAs('bob'), '--json');
+  expect(JSON.parse(stdout), stderr).toMatchObject({ epoch: 2, generation: 2 });
+});
+
+it('is restored without a first owner’s key, once the shares decrypt it', async () => {
+  await reinstall(true);
+  expect((await witan('later', ...restoreAs('bob'), '--wait=0')).code).toBe(6);
+  const { stdout, stderr } = await witan('later', ...restoreAs('carol'), '--json');
+  expect(JSON.parse(stdout), stderr).toMatchObject({ epoch: 2, generation: 2 });
+});
+
+it('is restored without a proof, by shares that go to single replicas', async () => {
+  await reinstall(false);
+  await upload((await forge(clusterId('ab'.repeat(32)))).bytes);
+  await upload(file('older'));
+  await expect(submit(await shareOf('bob'), true)).rejects.toMatchObject(NOT_EMPTY);
+  await upload(file('newest'));
+  await submit(await shareOf('bob'), false);
+  await phase('sealed');
+  await submit(await shareOf('carol'), false);
+  await waitUntilServing(test.current.cluster);
+});
+
+it('is restored by the CLI of 0.3.0 (I14)', { ...withRelease, timeout: 300_000 }, async () => {
+  await unpackRelease(RELEASE, path('release'));
+  const { run } = (await import(path('release/packages/cli/src/index.ts'))) as typeof Cli;
+  for (const isOwned of [false, true]) {
+    await reinstall(isOwned);
+    await upload((await forge(clusterId('ab'.repeat(32)))).bytes);
+    const output = vi.fn<(text: string) => void>();
+    const endpoints = test.current.cluster.endpoints.join();
+    const place = ['--endpoint', endpoints, '--config-dir', path(`released-${isOwned}`)];
+    const restore = (name: string) =>
+      run({ argv: [...restoreAs(name), ...place], env: {}, stdout: output, stderr: output });
+    const codes = [await restore('bob'), await restore('carol')];
+    expect(codes, output.mock.calls.join('')).toEqual([6, 0]);
+  }
+});
