@@ -51,6 +51,7 @@ export const SLOW: readonly string[] = [
   'packages/oci/test/real-registry.test.ts',
   'packages/kubernetes/test/policy/{agent-outcomes,hosts,recordings}.test.ts',
   'packages/raft-ts/test/pack.test.ts',
+  'packages/state-machine/test/deployers/**',
   'packages/tee-sim/test/{daemon,derived-keys,guests,pod,tdx-guests}.test.ts',
   'test/bench/test/**',
   'test/fuzz/fuzz.test.ts',

@@ -177,3 +177,9 @@ it('pages through the latest rotation steps and requires all of them', async () 
   expect(rotations.map(({ number }) => number)).toEqual(numbers);
   expect([rotations, rotations.slice(1)].map(prunedBefore)).toEqual([5000, 0]);
 });
+
+it("archives no deployer's release, so that none displaces the owners' changes (I17)", () => {
+  const approval = { kind: 'approval', owner: DIGEST, action: 'deploy key: generation 9' } as const;
+  const events = [approval, approval, approval, ...UPDATE.slice(2)];
+  expect([logOf(8).archive.isEmpty, logOf(8, events).archive.isEmpty]).toEqual([false, true]);
+});
