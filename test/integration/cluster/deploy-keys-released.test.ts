@@ -44,7 +44,7 @@ it(
         await client.setManifest(await teams.request(client, 'shop'));
       client.close();
       for (const [at, program] of programs.entries()) {
-        const [name, initdata] = [`pod-${generation}-${at}`, await test.current.initdata('orders')];
+        const [name, initdata] = [`pod-${count}-${at}`, await test.current.initdata('orders')];
         const pod = { name, program, initdata, endpoints: cluster.endpoints, output: path(name) };
         const { exit, log } = await runInitializer(cluster, pod);
         expect(exit.exitCode, log).toBe(0);
@@ -82,6 +82,6 @@ it(
     await phase('founded');
     await must('backup', 'restore', path('cluster.backup'), ...holders, '--accept-loss');
     await phase('serving');
-    await releaseAndStart(1, 74);
+    await releaseAndStart(0, 73);
   },
 );

@@ -98,7 +98,12 @@ it('lets an owner who has only signed a scope make first contact (I12)', async (
   await client.setManifest(await teams.request(client, 'shop'));
   const { manifest, clusterId } = await settled();
   const printer = { note: () => undefined };
-  const kubernetes = { endpointsBehind: (one: string) => Promise.resolve([one]) };
+  const kubernetes = {
+    endpointsBehind: (one: string) => Promise.resolve([one]),
+    locate: (one: string) => Promise.resolve(one),
+    failed: () => undefined,
+    tunnelsOpened: () => Promise.resolve(),
+  };
   const context = { env: {}, printer, kubernetes } as unknown as CommandContext;
   const options = {
     endpoint: test.current.cluster.endpoints,

@@ -26,6 +26,7 @@ import {
   reopened,
   restored,
   slots,
+  reopenedWithout,
 } from '../../testing/support.ts';
 import { BOTH, propose, run } from '../revisions/support.ts';
 import {
@@ -103,6 +104,13 @@ it("holds deployers back for an owner's proposal, and for a pause that was signe
   expect(release(state)).toBe('DEPLOYERS_ON_HOLD');
   expect([submit(state, pause), release(state)]).toEqual([SET, 'DEPLOYERS_ON_HOLD']);
   expect([setWhole(state, FULL), release(state)]).toEqual([SET, SET]);
+});
+
+it('lets no deployer end the certificates of a mesh CA that has lost records (I16)', () => {
+  const state = reopenedWithout(teamState(), slots.slice(2));
+  expect(release(state)).toBe('DEPLOYERS_ON_HOLD');
+  const added = { 'workloads/shop/referenceValues/3': { measurement: 'tdx', mrConfigId: 'b' } };
+  expect(submit(state, signed(state, 'shop', [shop], added))).toBe(SET);
 });
 
 it('limits the rate of each application, and keeps the anchor through pruning (I17)', () => {

@@ -1,6 +1,6 @@
 /** The checks of a deployer's manifest that need the state, and the proposals that outlive it. */
 import type { Crypto, UnixMillis } from '@witan/core';
-import { deployerOf, scopeOf, type Attached } from '@witan/manifest';
+import { deployerOf, scopeOf, withdrawnWorkloads, type Attached } from '@witan/manifest';
 import {
   claimedContent,
   isPortable,
@@ -45,6 +45,15 @@ export function refuseRelease(
   const id = proposalId(claimedContent(view, action, command, crypto), crypto);
   checkContent(after, application, contentKnownTo(view, application, crypto, attachments));
   checkSecrets(view, after, application);
+  // A revocation would end all certificates of such a CA, also those of other applications (I16).
+  const hasLostRecords = view.certificates.cas.some(({ records }) => records === 'incomplete');
+  if (
+    hasLostRecords &&
+    withdrawnWorkloads(view.manifest ?? after.manifest, after.manifest).length > 0
+  ) {
+    const expected = 'that the owners rotate the mesh CA, or retire these pods';
+    return refused('DEPLOYERS_ON_HOLD', application, expected, 'a mesh CA with lost records');
+  }
   const waiting = view.proposals.find(
     (one) =>
       one.id !== id && hasOwner(one, view, timeMs) && !outlives(one, application, view, crypto),
