@@ -126,6 +126,8 @@ export const STEPS: Readonly<Record<string, Step>> = {
     fixture.owner.dist = build.dist;
     const command = { args: ['upgrade'], replicas: 3, killAt: /1 of 3 replicas/ };
     await replaceCoordinators(fixture, 'rolled to the next build', command);
+    const forget = { ...command, args: ['upgrade', '--forget-peers'] };
+    await replaceCoordinators(fixture, 'forgot the replaced build', forget);
   }),
   scale: plain(async (fixture) => {
     const up = { args: ['scale', '5'], replicas: 5, killAt: /Step 2 of/ };

@@ -89,10 +89,22 @@ export function plainText(text: string, charsMax: number): string {
   return text.slice(0, charsMax).replaceAll(/[\p{Cc}\p{Cf}]/gu, ' ');
 }
 
-/** Absent if there are none. An initdata lists at most 16 peers. */
-export function retiredPeersFromWire(wire: readonly string[]): {
-  retiredPeers?: readonly string[];
-} {
-  const retiredPeers = wire.slice(0, 16).map((name) => plainText(name, 128));
-  return retiredPeers.length === 0 ? {} : { retiredPeers };
+/** Where the rules by which a restarted replica joins differ from the manifest. */
+export interface JoiningView {
+  /** Coordinators that the replica's initdata lists under `peers`, and the manifest does not. */
+  readonly retiredPeers?: readonly string[];
+  /**
+   * The minimum firmware in its initdata, compared with the manifest's: `none`, `lower`, `equal` or
+   * `higher`. Absent without a manifest, and up to 0.3.0.
+   */
+  readonly measuredMinimum?: string;
+}
+
+/** Leaves out what is empty. An initdata lists at most 64 peers. */
+export function joiningFromWire(wire: Required<JoiningView>): JoiningView {
+  const retiredPeers = wire.retiredPeers.slice(0, 64).map((name) => plainText(name, 128));
+  return {
+    ...(retiredPeers.length > 0 && { retiredPeers }),
+    ...(wire.measuredMinimum !== '' && { measuredMinimum: plainText(wire.measuredMinimum, 16) }),
+  };
 }

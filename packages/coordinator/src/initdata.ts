@@ -41,6 +41,7 @@ import {
   measuredBytesOf,
   readFirstOwners,
   readInitdata as readDocument,
+  REFERENCE_VALUES_MAX,
   SETTINGS_ENTRY,
   unpackInitdata,
   type FirstOwners,
@@ -50,7 +51,8 @@ import { CoordinatorError } from './errors.ts';
 
 const SLOTS_MAX = 7;
 const ROOTS_MAX = 8;
-const PEERS_MAX = 16;
+/** During a swap, a slot has two members. */
+const INCARNATIONS_MAX = 2 * SLOTS_MAX;
 const API_VERSION = 'witan.dev/v1';
 const FIELDS = [
   'apiVersion',
@@ -62,6 +64,9 @@ const FIELDS = [
   'floorKeeper',
   'firstOwners',
 ] as const;
+
+/** An entry of `peers`. With `incarnations`, it accepts only the processes with these IDs. */
+export type ListedPeer = ReferenceValues & { readonly incarnations?: readonly string[] };
 
 /** The measured configuration, checked. */
 export interface CoordinatorInitdata {
@@ -77,9 +82,9 @@ export interface CoordinatorInitdata {
   /**
    * Other Coordinators whose cluster this one may join before it knows the active manifest, such as
    * other hardware or the build that it replaces. They never bootstrap a cluster with it. An entry
-   * without host data or MRCONFIGID refers to this configuration.
+   * without host data or MRCONFIGID refers to this configuration, and sets its minimum firmware.
    */
-  readonly peers: readonly ReferenceValues[];
+  readonly peers: readonly ListedPeer[];
   /** The provider that wraps the seed for auto-unseal, if any. */
   readonly sealing?: SealingSettings;
   /** The store for the cluster's rollback-protection checkpoint, if any. */
@@ -161,14 +166,18 @@ function readSealing(value: unknown): SealingSettings | undefined {
   throw invalid(path, expected, found);
 }
 
-function readPeers(list: JsonField, bytes: Uint8Array): readonly ReferenceValues[] {
+function readPeers(list: JsonField, bytes: Uint8Array): readonly ListedPeer[] {
   const digest = nodeCrypto.hash('sha256', bytes);
-  return list.list(0, PEERS_MAX).map((item) => {
-    const { value: entry, path } = item.object();
+  return list.list(0, REFERENCE_VALUES_MAX).map((item) => {
+    const fields = item.object();
+    const { incarnations: _ids, ...entry } = fields.value;
+    const ids = fields.optional('incarnations');
+    const only = ids && { incarnations: idsOf(ids, INCARNATIONS_MAX, sha256Hex) };
     const kind = kindNamed(entry['tee']);
     const own = toHex(configDigestFor(kind, digest));
     try {
-      return parseReferenceValues({ [CONFIG_FIELDS[kind]]: own, ...entry }, path);
+      const values = parseReferenceValues({ [CONFIG_FIELDS[kind]]: own, ...entry }, fields.path);
+      return { ...values, ...only };
     } catch (cause) {
       if (!(cause instanceof AttestationError)) throw cause;
       const { path: at, expected, found } = cause.fields;

@@ -61,7 +61,7 @@ import { PeerNetwork } from './peers/network.ts';
 import { BackupCoverage } from './recovery/backup-coverage.ts';
 import { PendingRestore } from './recovery/pending-restore.ts';
 import { recoveryPorts } from './recovery/ports.ts';
-import { isRotationDue } from './sealing/rotation-due.ts';
+import { recordProcessorKey } from './sealing/rotation-due.ts';
 import { sealingGauges, seedWrappingOf, type SeedWrapping } from './sealing/seed-wrapping.ts';
 import type { KeyDevice } from './sealing/snp-device.ts';
 import { servicesByRole } from './services/by-role.ts';
@@ -215,12 +215,7 @@ class Wiring {
     this.#volume = new VolumeWatch(reports, () => this.#active.cluster, VOLUME_POLL_INTERVAL_MS);
     const incarnation = identity.id;
     this.#storage = new SlotStorage({ directory, volume: this.#volume, incarnation, log });
-    this.#sealing = seedWrappingOf(initdata.sealing, {
-      ...options,
-      earlier: [...directory.earlier],
-      scheduler: nodeScheduler,
-      onEvent: this.#event,
-    });
+    this.#sealing = this.#createSealing(initdata);
     const { firstOwners } = initdata;
     this.#checkFirstManifest = watchFirstManifest(firstOwners, nodeCrypto, (error) => {
       options.onEnd({ kind: 'fatal', error });
@@ -245,7 +240,7 @@ class Wiring {
     });
     this.#replica = this.#createReplica(initdata, parseManifest);
     this.#active.follow(this.#replica);
-    const context = this.#createContext(initdata, self, parseManifest);
+    const context = this.#createContext(self, parseManifest);
     this.#services = { ...context, initdata: initdata.bytes, firstOwners };
     this.#observeGauges();
     this.#clocks = new ClockWatch({
@@ -406,15 +401,17 @@ class Wiring {
     });
   }
 
-  #sealingState({ sealing, peers }: CoordinatorInitdata): ReturnType<ServiceContext['sealing']> {
-    const state = this.#sealing?.state();
-    const view = this.#active.settledCluster?.state.machine;
-    if (state === undefined || view === undefined || !usesProcessorKey(sealing)) return state;
-    return { ...state, rotationDue: isRotationDue(view, peers) };
+  #createSealing({ sealing }: CoordinatorInitdata): SeedWrapping | undefined {
+    return seedWrappingOf(sealing, {
+      ...this.#options,
+      ...(usesProcessorKey(sealing) && { beforeWrap: () => recordProcessorKey(this.#services) }),
+      earlier: [...this.#directory.earlier],
+      scheduler: nodeScheduler,
+      onEvent: this.#event,
+    });
   }
 
   #createContext(
-    initdata: CoordinatorInitdata,
     self: SelfEvidence,
     parseManifest: ParseManifest,
   ): Omit<ServiceContext, 'initdata'> {
@@ -455,7 +452,7 @@ class Wiring {
       network: this.#network,
       counters: this.#options.counters,
       version: VERSION,
-      sealing: () => this.#sealingState(initdata),
+      sealing: () => this.#sealing?.state(),
       floor: () => this.#floor?.state(),
       raiseFloor: this.#floor?.raise.bind(this.#floor),
       simulatedSelf: self.claims.simulated,

@@ -78,6 +78,7 @@ describe('what a member of an older build could not apply', () => {
     await world.foundOf({ 'witan-2': 4 });
     const operations = [
       { ...(await world.changeTo({})), attachments: revisionOf('shop') },
+      { kind: 'use-processor-key', initdata: 'ab'.repeat(32) },
       { kind: 'record-access', owners: [], purpose: 'read', secrets: [], misses: undefined },
     ] as readonly Operation[];
     for (const one of operations)

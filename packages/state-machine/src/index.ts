@@ -79,4 +79,5 @@ export {
   retainedManifest,
   type HistoryRetention,
 } from './state/tables/milestones.ts';
+export { PROCESSOR_KEYS } from './state/commands/use-processor-key.ts';
 export { REMOVALS } from './state/tables/removal-table.ts';

@@ -9,16 +9,24 @@ import { gzipSync } from 'node:zlib';
 import { run } from '@witan/cli';
 import { EXAMPLE, freePorts } from '@witan/devcluster';
 import { INITDATA_ANNOTATION } from '@witan/manifest';
+import { skipUnless } from '@witan/testkit/needs';
 import { beforeAll, expect, it, vi } from 'vitest';
 import { FakeKubectl } from '../../../packages/cli/test/support/fake-kubectl.ts';
 import { useDeployment } from '../../support/deployment.ts';
 
 const test = useDeployment({ slotCount: 1 });
 const WAIT = { timeout: 60_000, interval: 200 };
+const LONG = {
+  ...skipUnless(process.env['WITAN_LONG_TESTS'] === '1', 'set WITAN_LONG_TESTS=1'),
+  timeout: 400_000,
+};
 const IMAGE = `registry.example.com/coordinator@sha256:${'1'.repeat(64)}`;
+const TCB = { bootloader: 10, tee: 0, snp: 23, microcode: 84 };
 const TOLERATIONS = [{ key: 'by-hand', operator: 'Exists' }];
 const path = (...parts: readonly string[]): string => join(test.directory, ...parts);
 const guests = new Map<number, string>();
+/** The initdata digest of each slot's latest process. */
+const builds: string[] = [];
 let kubectl: FakeKubectl;
 let addresses: readonly string[] = [];
 
@@ -60,40 +68,66 @@ async function members(): Promise<{
   ) as never;
 }
 
-/** Starts or replaces each replica with the newest initdata, last slot first. */
-async function roll(count: number): Promise<void> {
+const newest = async (): Promise<string> =>
+  (await read('values.json')).coordinators[0]?.hostData ?? '';
+let launches = 0;
+
+async function stop(at: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+  const { tee } = test.current.cluster;
+  const old = guests.get(at);
+  if (old !== undefined) await tee.signal(old, signal).then(() => tee.wait(old));
+  guests.delete(at);
+}
+
+/** Starts or replaces one replica. @returns a function that waits for a text in its log */
+async function start(at: number, count: number, hostData: string) {
   const { tee, coordinator: program } = test.current.cluster;
-  const hostData = (await read('values.json')).coordinators[0]?.hostData ?? '';
   const initdata = new Uint8Array(await readFile(path('coordinator-initdata', hostData)));
+  const peers = addresses.slice(0, count).map((address, slot) => `witan-${slot}=${address}`);
+  await stop(at, 'SIGTERM');
+  launches += 1;
+  const log = path(`launch-${launches}.log`);
+  const env = {
+    WITAN_SLOT: `witan-${at}`,
+    WITAN_LISTEN: addresses[at] ?? '',
+    WITAN_PEERS: peers.join(),
+    WITAN_DATA: path(`data-${at}`),
+  };
+  const launch = { program, initdata, chip: `chip-${at}`, stdoutPath: log, stderrPath: log, env };
+  // One node's processor derives no key.
+  const overrides = at === 2 ? { keyStatus: 0x27 } : {};
+  guests.set(at, (await tee.launch({ ...launch, overrides })).guestId);
+  builds[at] = hostData;
+  return (text = '"phase":"serving"') =>
+    vi.waitFor(async () => expect(await readFile(log, 'utf8')).toContain(text), WAIT);
+}
+
+/** Starts or replaces each replica, last slot first; by default with the newest initdata. */
+async function roll(count: number, hostData?: string): Promise<void> {
   const isRunning = guests.size > 0;
-  const peers = addresses.slice(0, count).map((address, at) => `witan-${at}=${address}`);
   for (let at = count - 1; at >= 0; at -= 1) {
-    const old = guests.get(at);
-    if (old !== undefined) await tee.signal(old, 'SIGTERM').then(() => tee.wait(old));
-    const log = path(`${hostData}-${at}.log`);
-    const env = {
-      WITAN_SLOT: `witan-${at}`,
-      WITAN_LISTEN: addresses[at] ?? '',
-      WITAN_PEERS: peers.join(),
-      WITAN_DATA: path(`data-${at}`),
-    };
-    const launch = { program, initdata, chip: `chip-${at}`, stdoutPath: log, stderrPath: log, env };
-    // One node's processor derives no key.
-    const overrides = at === 2 ? { keyStatus: 0x27 } : {};
-    guests.set(at, (await tee.launch({ ...launch, overrides })).guestId);
-    const serves = async (): Promise<boolean> =>
-      (await readFile(log, 'utf8').catch(() => '')).includes('"phase":"serving"');
-    if (isRunning) await vi.waitUntil(serves, WAIT);
+    const serves = await start(at, count, hostData ?? (await newest()));
+    if (isRunning) await serves();
   }
-  const measured = { [INITDATA_ANNOTATION]: gzipSync(initdata).toString('base64') };
+  await showPods(count);
+}
+
+/** Makes kubectl list the replicas. The StatefulSet has the initdata of the last one. */
+async function showPods(count: number): Promise<void> {
+  const measured = await Promise.all(
+    builds.slice(0, count).map(async (hostData) => {
+      const initdata = await readFile(path('coordinator-initdata', hostData));
+      return { [INITDATA_ANNOTATION]: gzipSync(initdata).toString('base64') };
+    }),
+  );
   const metadata = { name: 'witan', namespace: 'default' };
-  const pods = peers.map((_, at) => ({
+  const pods = measured.map((annotations, at) => ({
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: {
       ...metadata,
       name: `witan-${at}`,
-      annotations: measured,
+      annotations,
       ownerReferences: [{ kind: 'StatefulSet', name: 'witan' }],
     },
     status: { conditions: [{ type: 'Ready', status: 'True' }] },
@@ -104,7 +138,7 @@ async function roll(count: number): Promise<void> {
     metadata,
     spec: {
       replicas: count,
-      template: { metadata: { annotations: measured }, spec: { tolerations: TOLERATIONS } },
+      template: { metadata: { annotations: measured.at(-1) }, spec: { tolerations: TOLERATIONS } },
       volumeClaimTemplates: [{ spec: { resources: { requests: { storage: '9Gi' } } } }],
     },
     status: { updatedReplicas: count, readyReplicas: count },
@@ -113,6 +147,14 @@ async function roll(count: number): Promise<void> {
   await kubectl.has({}, '', { live });
 }
 let live: readonly { readonly metadata: object }[] = [];
+
+/** Writes the last upgrade's manifest with other fields for the Coordinators. */
+async function manifestWith(fields: object): Promise<string> {
+  const manifest = await read('work', 'manifest.json');
+  const coordinators = manifest.coordinators.map((entry) => ({ ...entry, ...fields }));
+  await writeFile(path('changed.json'), JSON.stringify({ ...manifest, coordinators }));
+  return path('changed.json');
+}
 
 async function generateAndSet(out: string, ...more: readonly string[]): Promise<void> {
   await witan(
@@ -166,7 +208,7 @@ beforeAll(async () => {
   );
   await cp(path('values.json'), path('outdated.json'));
   await roll(3);
-  for (const name of ['alice', 'bob'])
+  for (const name of ['alice', 'bob', 'carol'])
     await witan(0, 'owner', 'create', '--name', name, '--out', path());
   await generateAndSet(
     'made',
@@ -174,6 +216,10 @@ beforeAll(async () => {
     path('alice.pub.pem'),
     '--owner',
     path('bob.pub.pem'),
+    '--recovery-owner',
+    path('carol.pub.pem'),
+    '--recovery-threshold',
+    '1',
     '--threshold',
     '2',
   );
@@ -218,10 +264,12 @@ it('scales up as the owners approve, and keeps the pods and all other settings',
     expect(yaml).toContain(kept);
 
   await roll(5);
+  expect(await change(1, 'upgrade', '--forget-peers')).toContain('finish witan upgrade');
   // Either command finishes a change that the other one began.
   const finished = await change(0, 'upgrade', ...both());
   expect(finished).toMatch(/^Verified[^]*^Next: witan rotate seed prepare/m);
   expect(finished.match(/auto-unseal fails on \S+/g)).toEqual(['auto-unseal fails on witan-2']);
+  expect(finished).toMatch(/still trusts the retired[^]*witan upgrade --forget-peers/);
   expect(finished).not.toContain('has another mount');
   const { coordinators, workloads } = await read('work', 'manifest.json');
   expect(coordinators).toEqual((await read('values.json')).coordinators);
@@ -248,6 +296,10 @@ it('lowers the minimum firmware level only with --allow-downgrade (I15)', async 
   ];
   expect(await change(2, ...lower)).toMatch(/CLI_DOWNGRADE_REFUSED[^]*microcode/);
   await change(0, ...lower, '--allow-downgrade');
+  const file = await manifestWith({ minimumTcb: { ...TCB, microcode: 1 } });
+  const set = ['set', '--manifest', file, ...both(), ...endpoints()];
+  for (const more of [['--dry-run'], []])
+    expect(await witan(3, ...set, ...more)).toMatch(/QUORUM_WOULD_BE_LOST[^]*witan upgrade/);
 });
 
 it('applies fewer replicas only after the others have left, and after older pods', async () => {
@@ -259,4 +311,61 @@ it('applies fewer replicas only after the others have left, and after older pods
   expect(await members()).toMatchObject({ slots: { length: 3 }, members: { length: 3 } });
   const { lines } = await kubectl.calls();
   expect(lines.filter((line) => line.startsWith('apply --filename'))).toEqual([]);
+});
+
+const upgrade = (code: number, ...more: readonly string[]): Promise<string> =>
+  change(code, 'upgrade', '--no-apply', '--skip-pod-check', ...both(), ...more);
+const ask = (...argv: readonly string[]): Promise<string> => witan(0, ...argv, ...endpoints());
+
+it('reports the old disks after --no-auto-unseal (I13)', LONG, async () => {
+  await upgrade(6, '--no-auto-unseal');
+  await roll(3);
+  await upgrade(0);
+  expect(await ask('verify', '--json')).toContain('"old-disks"');
+});
+
+it('forgets builds and firmware, through restarts and a power cut (I12, I14)', LONG, async () => {
+  await ask('set', '--manifest', await manifestWith({ minimumCommittedTcb: TCB }), ...both());
+  expect(await ask('doctor', '--no-pods')).toMatch(/joining.*retired[^]*joining.*firmware/);
+  await ask('share', 'get', '--all', '--out', path());
+  const old = await newest();
+  await upgrade(6, '--forget-peers');
+  const abandoned = await newest();
+  await roll(3, old);
+  await upgrade(6);
+  const next = await newest();
+  expect(next).not.toBe(abandoned);
+  await (
+    await start(2, 3, next)
+  )();
+
+  await Promise.all([0, 1, 2].map((at) => stop(at, 'SIGKILL')));
+  const logs = await Promise.all([old, old, next].map((build, at) => start(at, 3, build)));
+  for (const logged of logs) await logged('listening');
+  await ask('recover', '--share', path('carol.share.jwe'), '--key', key('carol'));
+  for (const serves of logs) await serves();
+  await showPods(3);
+  await stop(1, 'SIGTERM');
+  await ask('cluster', 'step-down', '--if-leader', 'witan-2');
+  const logged = await start(1, 3, next);
+  await logged('SNP_HOST_DATA');
+  const rest = async (): Promise<void> => {
+    await logged();
+    await (
+      await start(0, 3, next)
+    )();
+    await showPods(3);
+  };
+  const [finished] = await Promise.all([upgrade(0, '--forget-peers'), rest()]);
+  expect(finished).not.toContain('a restarting replica');
+  expect((await read('work', 'manifest.json')).coordinators).toMatchObject([{ hostData: next }]);
+  expect(await upgrade(0, '--forget-peers', '--json')).toContain('"steps":[]');
+});
+
+it('reports the old disks until a new seed is active (I13)', LONG, async () => {
+  await ask('rotate', 'seed', 'prepare', ...both());
+  await vi.waitUntil(async () => (await ask('rotate', 'status')).includes('Ready to act'), WAIT);
+  expect(await ask('verify', '--json')).toContain('"old-disks"');
+  await ask('rotate', 'seed', 'activate', ...both());
+  expect(await ask('verify', '--json')).not.toContain('"old-disks"');
 });

@@ -230,6 +230,6 @@ describe('with a floor keeper', LONG, () => {
     await expectServing();
     // The retired build held this seed, because it was prepared too early.
     const statuses = await statusesOf(cluster);
-    expect(statuses.map((one) => one.sealing?.rotationDue)).toEqual([true, true, true]);
+    expect(statuses.map((one) => one.rotationDue)).toEqual([true, true, true]);
   });
 });

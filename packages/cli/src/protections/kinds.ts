@@ -74,6 +74,7 @@ const MISSING: readonly Row[] = [
     /^the processor/,
   ],
   ['sealing', 'sealing provider', 'use a login with jwtUrl (docs/operate/auto-unseal.md)'],
+  ['old-disks', 'seed on old disks', 'run witan rotate seed prepare, and finish the rotation'],
   ['former-owners', 'former owners', 'generate with --pin-cluster'],
   ['former-approvers', 'former approvers', 'generate with --refuse-retired'],
   ['command', 'commands', 'let the program read the variable, or set it in the pod or a ConfigMap'],

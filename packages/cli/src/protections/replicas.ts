@@ -1,5 +1,6 @@
-/** How many of a cluster's replicas a run of `verify` has attested. */
-import type { EndpointStatus, VerifyReport } from '@witan/client';
+/** The items that `verify` derives from the replicas' statuses. */
+import type { EndpointStatus, ReplicaStatus, VerifyReport } from '@witan/client';
+import { OLD_DISKS_RISK } from './processor-key.ts';
 import type { Protection } from './review.ts';
 import { COORDINATORS } from './subjects.ts';
 
@@ -30,4 +31,11 @@ export function attestedReplicas(
   if (others.length === 0) return { ...item, level: 'ok', text: count };
   const text = `${count}, not ${others.join(', ')}; give an --endpoint for each`;
   return { ...item, level: 'missing', text };
+}
+
+/** Lasts until a new seed is active, even if no Coordinator uses the processor's key any more. */
+export function oldDisks(statuses: readonly ReplicaStatus[]): readonly Protection[] {
+  if (!statuses.some(({ rotationDue }) => rotationDue)) return [];
+  const text = OLD_DISKS_RISK;
+  return [{ id: 'old-disks', level: 'missing', subjects: [COORDINATORS], text, isNew: false }];
 }

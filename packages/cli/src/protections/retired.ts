@@ -1,6 +1,6 @@
 /** Warns signers of an update that loosens a rule, or stops accepting Coordinators. */
-import { isObject } from '@witan/core';
 import { usesProcessorKey } from '@witan/keys';
+import { acceptsAll } from '@witan/manifest';
 import { configurationOf, type Documents } from './documents.ts';
 import { describeDowngrade, loosenedBy } from './downgrades.ts';
 import type { Guests } from './subjects.ts';
@@ -49,24 +49,5 @@ function quorumWarning(generation: number): string {
     `WARNING: this manifest overrides the quorum check (allowQuorumLossAtGeneration). If it ` +
     `becomes generation ${generation}, it may exclude a majority of the running Coordinators. ` +
     'The cluster then stops serving, and accepts no other manifest, until owners recover it.'
-  );
-}
-
-/** Whether a list of reference values accepts every guest that an earlier one did. */
-export function acceptsAll(now: readonly unknown[], before: readonly unknown[]): boolean {
-  return before.every((former) => now.some((values) => covers(values, former, false)));
-}
-
-/** Whether `now` accepts all that `former` did. In doubt it does not. */
-function covers(now: unknown, former: unknown, isMinimum: boolean): boolean {
-  if (now === former || now === 'any') return true;
-  if (Array.isArray(now) && Array.isArray(former)) {
-    const [all, some] = isMinimum ? [former, now] : [now, former];
-    return some.every((item) => all.includes(item));
-  }
-  if (typeof now === 'number' && typeof former === 'number') return isMinimum && now < former;
-  if (!isObject(now) || !isObject(former)) return false;
-  return Object.keys({ ...now, ...former }).every((key) =>
-    covers(now[key], former[key], isMinimum || /minimum|^platform(Required|Forbidden)/i.test(key)),
   );
 }

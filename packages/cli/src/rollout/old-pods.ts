@@ -1,12 +1,12 @@
 /** The pods of earlier revisions, and the entries that the manifest keeps for them. */
 import { parseReferenceValues } from '@witan/attestation';
 import { pause } from '@witan/client';
+import { acceptsAll } from '@witan/manifest';
 import { initdataIn, type Part } from '../applications/parts.ts';
 import { conditionOf, hasFinished, initdataOf, isActive, isKind } from '../kubernetes/objects.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
 import type { Steps } from '../kubernetes/steps.ts';
 import { withFormer } from '../manifests/former-manifest.ts';
-import { acceptsAll } from '../protections/retired.ts';
 
 const POLL_INTERVAL_MS = 1_000;
 

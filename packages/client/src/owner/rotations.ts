@@ -10,7 +10,13 @@ import {
 import { approvalMessage } from '@witan/transport';
 import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
-import { clusterIdFromWire, digestFromWire, plainText, retiredPeersFromWire } from '../wire.ts';
+import {
+  clusterIdFromWire,
+  digestFromWire,
+  plainText,
+  joiningFromWire,
+  type JoiningView,
+} from '../wire.ts';
 import { checkRoot, type Anchors } from '../connection/anchors.ts';
 
 /** A step, as the cluster recorded it. */
@@ -53,7 +59,7 @@ export interface SeedProgress {
 }
 
 /** The status of all rotations, read from one consistent state. */
-export interface RotationsAnswer {
+export interface RotationsAnswer extends JoiningView {
   readonly clusterId: ClusterId;
   readonly epoch: number;
   readonly transitionHash: Sha256Hex;
@@ -64,8 +70,6 @@ export interface RotationsAnswer {
   readonly seed: SeedProgress;
   /** Whether a new generation of sealing keys is still to begin. */
   readonly sealingPending: boolean;
-  /** Coordinators that the replica's initdata lists under `peers`, and the manifest does not. */
-  readonly retiredPeers?: readonly string[];
 }
 
 /** The root CAs that clients of the workloads have to trust. */
@@ -108,7 +112,7 @@ export async function fetchRotations(
     meshCa: caFromWire(wire.meshCa),
     seed: seedFromWire(wire.seed),
     sealingPending: wire.sealingPending,
-    ...retiredPeersFromWire(wire.retiredPeers),
+    ...joiningFromWire(wire),
   };
 }
 

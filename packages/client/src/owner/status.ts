@@ -15,7 +15,7 @@ import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
 import { recoveryView, type RecoveryView } from './recovery.ts';
 import { type ReplicaPhase, phaseOf } from '../connection/why-not-served.ts';
-import { markFromWire, plainText, retiredPeersFromWire } from '../wire.ts';
+import { markFromWire, plainText, joiningFromWire, type JoiningView } from '../wire.ts';
 
 /** A member as the answering replica sees it. */
 export interface ReplicaMember {
@@ -31,7 +31,7 @@ export interface ReplicaMember {
 }
 
 /** One replica’s own view of itself and its cluster. */
-export interface ReplicaStatus {
+export interface ReplicaStatus extends JoiningView {
   readonly endpoint: string;
   readonly slot: string;
   readonly phase: ReplicaPhase;
@@ -73,10 +73,10 @@ export interface ReplicaStatus {
   readonly floorKeeper?: FloorKeeperView;
   /** Its most recent refusals of evidence, newest first; absent if there are none. */
   readonly refusedAttestations?: readonly RefusedAttestation[];
-  /** Coordinators that the replica's initdata lists under `peers`, and the manifest does not. */
-  readonly retiredPeers?: readonly string[];
   /** The address that last reported a stored backup to the replica. */
   readonly backupConfirmedBy?: string;
+  /** Retired Coordinators may be able to unwrap the active seed with a processor's key. */
+  readonly rotationDue?: true;
 }
 
 /** Attestations that a replica refused for the same reasons. */
@@ -121,8 +121,6 @@ export interface SealingView {
   readonly tokenEndsAtMs?: number;
   /** Whether the replica renews or replaces its token before it expires. */
   readonly renewsToken: boolean;
-  /** Present if a retired build may be able to unwrap the active seed with its processor's key. */
-  readonly rotationDue?: true;
   /** Code of the last error; absent if a request has succeeded since. */
   readonly failure?: string;
 }
@@ -214,8 +212,9 @@ export async function fetchStatus(
     ...(recovery === undefined ? {} : { recovery }),
     ...(wire.sealing === undefined ? {} : { sealing: sealingView(wire.sealing) }),
     ...(wire.floorKeeper === undefined ? {} : { floorKeeper: floorView(wire.floorKeeper) }),
-    ...retiredPeersFromWire(wire.retiredPeers),
     ...(wire.backupConfirmedBy !== '' && { backupConfirmedBy: plain(wire.backupConfirmedBy) }),
+    ...joiningFromWire(wire),
+    ...(wire.rotationDue && { rotationDue: true }),
     ...(refusedAttestations.length > 0 && { refusedAttestations }),
   };
 }
@@ -238,7 +237,6 @@ function sealingView(wire: SealingStatus): SealingView {
   return {
     provider: plain(wire.provider),
     renewsToken,
-    ...(wire.rotationDue && { rotationDue: true }),
     ...(succeededAtMs === 0n ? {} : { succeededAtMs: Number(succeededAtMs) }),
     ...(tokenEndsAtMs === 0n ? {} : { tokenEndsAtMs: Number(tokenEndsAtMs) }),
     ...(failure === '' ? {} : { failure: plain(failure) }),

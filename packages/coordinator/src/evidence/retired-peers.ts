@@ -1,15 +1,17 @@
 /** Compares the measured `peers`, which cannot follow the manifest, with the active manifest. */
 import { wantedConfigDigest, type ReferenceValues } from '@witan/attestation';
 import type { ValidatedManifest } from '@witan/manifest';
+import type { ListedPeer } from '../initdata.ts';
 
-/** Names the entries whose hardware and initdata the manifest does not list. */
+/** Names the entries that a host can start again, although the manifest does not list them. */
 export function retiredPeers(
-  peers: readonly ReferenceValues[],
+  peers: readonly ListedPeer[],
   manifest: ValidatedManifest | undefined,
 ): string[] {
   if (manifest === undefined) return [];
   const accepted = new Set(manifest.coordinators.map(nameOf));
-  return [...new Set(peers.map(nameOf))].filter((name) => !accepted.has(name));
+  const startable = peers.filter(({ incarnations }) => incarnations === undefined);
+  return [...new Set(startable.map(nameOf))].filter((name) => !accepted.has(name));
 }
 
 function nameOf(values: ReferenceValues): string {

@@ -38,6 +38,8 @@ import type { PeerAppraisal } from '@witan/replica';
 import type { ChannelVerifier, Verification, VerificationRequest } from '@witan/transport';
 import { GpuRules } from '../gpus/gpu-rules.ts';
 import type { GpuClaims } from '../gpus/require-gpus.ts';
+import type { ListedPeer } from '../initdata.ts';
+import { MinimumFirmware } from './minimum-firmware.ts';
 import type { AttestationRefusal, CountedRefusal, RefusedAttestations } from './refused.ts';
 import { retiredPeers } from './retired-peers.ts';
 import { appraiseSameBuild, type SelfEvidence } from './self.ts';
@@ -49,11 +51,18 @@ import { isTwin } from './twin.ts';
  *
  * - `similar`: this build and configuration, on firmware that is no older than this replica's or
  *   that the measured configuration lists. On Azure, the paravisor is this replica's or listed.
- * - `listed`: this build and configuration on any other firmware, or another entry of the measured
+ * - `listed`: this build and configuration on other firmware, or another entry of the measured
  *   configuration. Such a peer may admit this replica to its cluster, but receives no secret, and
  *   the two never bootstrap a cluster together (docs/development/decisions.md).
+ *
+ * Under both, this build must meet the measured minimum firmware (docs/security/joining.md).
  */
 export type PeerRule = 'manifest' | 'similar' | 'listed';
+
+interface ReplicaVerdict {
+  readonly result: AppraisalResult;
+  readonly rule: PeerRule;
+}
 
 /** The appraised claims of a peer. */
 export type PeerClaims =
@@ -80,7 +89,7 @@ export function isListed(claims: PeerClaims | undefined): boolean {
 export interface RulesOptions {
   readonly self: SelfEvidence;
   /** Further peers that the measured configuration lists. */
-  readonly listed: readonly ReferenceValues[];
+  readonly listed: readonly ListedPeer[];
   readonly manifest: () => ValidatedManifest | undefined;
   readonly generation: () => number;
   readonly profile: 'production' | 'development';
@@ -132,6 +141,7 @@ function byConfiguration(manifest: ValidatedManifest, crypto: Crypto): Configura
 export class Rules implements PeerAppraisal {
   readonly gpus: GpuRules;
   readonly #options: RulesOptions;
+  readonly #minimum: MinimumFirmware;
   readonly #chains = new RecentSnpChains(SNP_CHAINS_MAX);
   readonly #crypto: Crypto;
   readonly #byConfiguration = new WeakMap<ValidatedManifest, Configurations>();
@@ -143,6 +153,7 @@ export class Rules implements PeerAppraisal {
   constructor(options: RulesOptions) {
     this.#own = options.self.presented;
     this.#options = options;
+    this.#minimum = new MinimumFirmware(options.self.selfSimilar, options.listed);
     this.#crypto = rememberingSignatures(options.crypto, SIGNATURES_MAX);
     this.gpus = new GpuRules({ ...options, crypto: this.#crypto });
   }
@@ -156,9 +167,10 @@ export class Rules implements PeerAppraisal {
   replicaVerifier(): ChannelVerifier<PeerClaims> {
     return this.#verifier('replica', (evidence, { expectedReportData, spkiDer }) => {
       const presented = { evidence, reportData: expectedReportData };
-      const { result, rule } = this.#appraiseReplica(presented, this.#options.manifest());
+      const peer = toHex(this.#crypto.hash('sha256', spkiDer));
+      const { result, rule } = this.#appraiseReplica(peer, presented, this.#options.manifest());
       if (result.kind === 'refused') return this.#refuse(result, { role: 'replica', workload: '' });
-      this.#replicas.set(toHex(this.#crypto.hash('sha256', spkiDer)), presented);
+      this.#replicas.set(peer, presented);
       const claims: PeerClaims = { kind: 'replica', claims: result.claims, rule };
       return { ok: true, claims, validUntilMs: result.validUntil };
     });
@@ -180,6 +192,11 @@ export class Rules implements PeerAppraisal {
     return remote.find((one) => digestOf(one) !== own || !mutual.includes(one.tee));
   }
 
+  /** See `MinimumFirmware.undercutBy`. */
+  belowMinimumIn(next: ValidatedManifest): string | undefined {
+    return this.#minimum.undercutBy(next, this.#options.manifest());
+  }
+
   isTwin(peer: string): boolean {
     const { claims: own, selfSimilar } = this.#options.self;
     const claims = this.#claimsOf(peer, selfSimilar);
@@ -189,7 +206,7 @@ export class Rules implements PeerAppraisal {
   isAccepted(peer: string, manifest: ValidatedManifest | undefined): boolean {
     const presented = this.#replicas.peek(peer);
     if (presented === undefined) return false;
-    const { result, rule } = this.#appraiseReplica(presented, manifest);
+    const { result, rule } = this.#appraiseReplica(peer, presented, manifest);
     return result.kind === 'accepted' && rule !== 'listed';
   }
 
@@ -301,9 +318,13 @@ export class Rules implements PeerAppraisal {
     return digest;
   }
 
-  /** The Coordinators that a restarted replica would join through, although owners removed them. */
-  retiredPeers(): string[] {
-    return retiredPeers(this.#options.listed, this.#options.manifest());
+  /** Where the rules of a restarted replica differ from the active manifest (I13). */
+  joining(): { readonly retiredPeers: string[]; readonly measuredMinimum: string } {
+    const manifest = this.#options.manifest();
+    return {
+      retiredPeers: retiredPeers(this.#options.listed, manifest),
+      measuredMinimum: manifest === undefined ? '' : this.#minimum.comparedTo(manifest),
+    };
   }
 
   /** The most recent refusals, newest first. */
@@ -312,20 +333,34 @@ export class Rules implements PeerAppraisal {
   }
 
   #appraiseReplica(
-    { evidence, reportData }: PresentedEvidence,
+    peer: string,
+    presented: PresentedEvidence,
     manifest: ValidatedManifest | undefined,
-  ): { readonly result: AppraisalResult; readonly rule: PeerRule } {
-    const { self, listed } = this.#options;
-    const values = manifest?.coordinators ?? [...self.selfSimilar, ...listed];
-    const result = this.#appraise(evidence, reportData, values);
-    if (manifest !== undefined) return { result, rule: 'manifest' };
+  ): ReplicaVerdict {
+    const against = (values: readonly ReferenceValues[]): AppraisalResult =>
+      this.#appraise(presented.evidence, presented.reportData, values);
+    if (manifest !== undefined) return { result: against(manifest.coordinators), rule: 'manifest' };
+    const listed = this.#options.listed.filter((one) => one.incarnations?.includes(peer) ?? true);
+    const verdict = this.#appraiseBuild(presented, listed);
+    const { result } = verdict;
+    if (result.kind === 'refused' || this.#minimum.isMetBy(result.claims)) return verdict;
+    // Resembling this replica is not enough, because the host chooses the level that it reports.
+    return { result: against(listed), rule: 'listed' };
+  }
+
+  #appraiseBuild(
+    { evidence, reportData }: PresentedEvidence,
+    listed: readonly ReferenceValues[],
+  ): ReplicaVerdict {
+    const { self } = this.#options;
+    const result = this.#appraise(evidence, reportData, [...self.selfSimilar, ...listed]);
     if (result.kind === 'accepted' && result.entryIndex < self.selfSimilar.length) {
       return { result, rule: 'similar' };
     }
     // On Azure, the peer's paravisor takes the place of this replica's if it is listed.
     const isSameVm = result.kind === 'accepted' && isSamePodVm(self.claims, result.claims);
     const build = isSameVm ? { ...self, claims: result.claims } : self;
-    // Nodes are updated one at a time, and only the manifest says which firmware is too old (I14).
+    // Nodes are updated one at a time, so the peer may be behind this replica (I14).
     const sameBuild = appraiseSameBuild(build, evidence, this.#context(reportData));
     if (sameBuild.kind === 'refused') return { result, rule: 'listed' };
     if (result.kind === 'refused') return { result: sameBuild, rule: 'listed' };

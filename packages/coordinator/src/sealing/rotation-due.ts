@@ -1,19 +1,25 @@
 /** A processor's key cannot be revoked, so only a new seed excludes a retired build (I12). */
-import type { ReferenceValues } from '@witan/attestation';
-import { nodeCrypto } from '@witan/keys';
-import { acceptedIn, removalKey } from '@witan/manifest';
-import { REMOVALS, type StateView } from '@witan/state-machine';
+import { sha256Hex, toHex } from '@witan/core';
+import { PROCESSOR_KEYS, type StateView } from '@witan/state-machine';
+import { clusterOf, type ServiceContext } from '../services/context.ts';
+import { refusalOf } from '../services/refusals.ts';
 
-/**
- * Whether owners have retired a build since the active seed was prepared.
- *
- * @param peers those in this replica's initdata, which include the builds that it replaced
- */
-export function isRotationDue(view: StateView, peers: readonly ReferenceValues[]): boolean {
-  const removed = view.sections.table(REMOVALS).of('removed')?.entries;
-  const builds = [...acceptedIn({ coordinators: peers, workloads: [] }, nodeCrypto).keys()];
-  const retiredAt = builds.map((id) => removed?.get(removalKey(id, nodeCrypto))?.generation ?? 0);
-  return Math.max(0, ...retiredAt) > preparedAt(view);
+const RECORD_MS = 3_000;
+
+/** Resolves once the cluster knows that this replica's initdata uses the processor's key. */
+export async function recordProcessorKey(context: ServiceContext): Promise<void> {
+  const initdata = sha256Hex(toHex(context.crypto.hash('sha256', context.initdata)));
+  const { sections } = clusterOf(context).state.machine;
+  if (sections.get(PROCESSOR_KEYS)?.users.includes(initdata) === true) return;
+  const operation = { kind: 'use-processor-key', initdata } as const;
+  const { result } = await context.writer.execute(operation, RECORD_MS);
+  if (result.kind !== 'processor-key-recorded') throw refusalOf(result);
+}
+
+/** Whether owners have retired a user of the key since the active seed was prepared. */
+export function isRotationDue(view: StateView): boolean {
+  const retiredAt = view.sections.get(PROCESSOR_KEYS)?.retiredAt ?? 0;
+  return retiredAt > 0 && retiredAt > preparedAt(view);
 }
 
 /** The generation in which the active seed was prepared; that of its activation once pruned. */

@@ -26,6 +26,8 @@ export interface SeedWrappingOptions {
   readonly provider: SealingProvider;
   /** Directories of earlier incarnations' journals. */
   readonly earlier: readonly string[];
+  /** No seed is wrapped until this succeeds. */
+  readonly beforeWrap?: () => Promise<void>;
   readonly scheduler: Scheduler;
   readonly onEvent: (event: string, fields: Readonly<Record<string, string>>) => void;
 }
@@ -41,8 +43,6 @@ export interface ClusterToWrap {
 /** A provider's name and status. */
 export interface SealingState extends ProviderState {
   readonly provider: string;
-  /** See rotation-due.ts. */
-  readonly rotationDue?: boolean;
 }
 
 /** The provider's metrics; empty if there is no provider. */
@@ -148,10 +148,11 @@ export class SeedWrapping {
   }
 
   async #wrap(clusterId: ClusterId, held: HeldSeed, attempt: number): Promise<void> {
-    const { provider, scheduler, onEvent } = this.#options;
+    const { provider, scheduler, onEvent, beforeWrap } = this.#options;
     const isMeant = (): boolean =>
       this.#clusterId === clusterId && this.#number === held.number && !this.#isStopped;
     try {
+      if (beforeWrap !== undefined) await beforeWrap();
       const seed = seedFromBytes(held.seed.expose());
       const wrapped = await provider.wrap(seed, { clusterId, label: SEED_LABEL });
       if (!isMeant()) return;

@@ -62,6 +62,14 @@ it.each([
   });
 });
 
+it.each([
+  [snp, { minimumTcb: { bootloader: 0, tee: 0, snp: 0, microcode: 255 } }, 'SNP_TCB_BELOW_MINIMUM'],
+  [tdx, { minimumTcbEvaluationDataNumber: 999 }, 'TDX_TCB_EVALUATION_NUMBER'],
+])('refuses its own build below the measured minimum (I12): %#', async (own, minimum, code) => {
+  const hardware = { ...(own.values['hardware'] as object), ...minimum };
+  expect(await standing(own, own, { ...own.values, hardware })).toBe(code);
+});
+
 it('requires the same UEFI drivers of a twin (I12)', async () => {
   const { claims } = await selfOf(snp);
   const value = 'ab'.repeat(32);

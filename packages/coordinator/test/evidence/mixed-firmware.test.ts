@@ -73,7 +73,11 @@ it.each(UPDATES)(
 it('bootstraps with neither unlisted older firmware nor another build (I12)', async () => {
   const measurement = [PROGRAM, OTHER_PROGRAM].map((one) => toHex(one));
   const initdata = initdataWith([{ ...snpValues(), measurement }]);
-  expect(await standing(initdata, snp, at(OLD_TCB))).toEqual(['listed', false, false]);
+  expect(await standing(initdata, snp, at(OLD_TCB))).toEqual([
+    'SNP_TCB_BELOW_MINIMUM',
+    false,
+    false,
+  ]);
   const other: Guest = (i) => snp(i, { measurement: OTHER_PROGRAM });
   expect(await standing(initdata, snp, other)).toEqual(['listed', false, false]);
 });
@@ -143,7 +147,7 @@ it('names the peers in its initdata that the manifest has dropped (I13)', async 
   const own = { ...snpValues(), hostData: toHex(digestOf(initdata)) };
   const self = await selfOf(snp(initdata), initdata);
   const retired = (...listed: (typeof own)[]) =>
-    rulesOf(self, initdata, manifestWith(listed, {})).retiredPeers();
+    rulesOf(self, initdata, manifestWith(listed, {})).joining().retiredPeers;
   expect(retired(own, replaced)).toEqual([]);
   expect(retired(own)).toEqual([`snp with initdata ${replaced.hostData}`]);
 });

@@ -216,7 +216,8 @@ describe('peers of the measured configuration', () => {
     ['something that is no object', 'peers[0]', [7]],
     ['another TEE', 'peers[0].tee', [{ tee: 'sgx' }]],
     ['an unknown field', 'peers[0].extra', [{ ...tdxValuesLike(), extra: 1 }]],
-    ['too many', 'peers', Array.from({ length: 17 }, tdxValuesLike)],
+    ['a malformed ID', 'peers[0].incarnations[0]', [{ ...tdxValuesLike(), incarnations: ['x'] }]],
+    ['too many', 'peers', Array.from({ length: 65 }, tdxValuesLike)],
   ])('are refused: %s', (_name, path, peers) => {
     expect(() => initdataWith(peers as readonly unknown[])).toThrow(
       expect.objectContaining({

@@ -1,6 +1,6 @@
 /** Identifies what a manifest accepts. Clusters store these identities, so they never change. */
 import { wantedConfigDigest, type GpuFirmware, type ReferenceValues } from '@witan/attestation';
-import { toHex, utf8, type Crypto } from '@witan/core';
+import { isObject, toHex, utf8, type Crypto } from '@witan/core';
 import type { Owner, Workload } from './types.ts';
 
 /** Something that a manifest accepts, and that owners can remove. */
@@ -65,4 +65,26 @@ export function firmwareNameOf(
 ): string {
   const digest = toHex(crypto.hash('sha256', utf8(JSON.stringify(measurements))));
   return `${model} ${version} (measurements sha256:${digest})`;
+}
+
+/**
+ * Whether a list of reference values accepts every guest that an earlier one did. Replicated state
+ * depends on the answer, so a change needs a new state version.
+ */
+export function acceptsAll(now: readonly unknown[], before: readonly unknown[]): boolean {
+  return before.every((former) => now.some((values) => covers(values, former, false)));
+}
+
+/** Whether `now` accepts all that `former` did. In doubt it does not. */
+function covers(now: unknown, former: unknown, isMinimum: boolean): boolean {
+  if (now === former || now === 'any') return true;
+  if (Array.isArray(now) && Array.isArray(former)) {
+    const [all, some] = isMinimum ? [former, now] : [now, former];
+    return some.every((item) => all.includes(item));
+  }
+  if (typeof now === 'number' && typeof former === 'number') return isMinimum && now < former;
+  if (!isObject(now) || !isObject(former)) return false;
+  return Object.keys({ ...now, ...former }).every((key) =>
+    covers(now[key], former[key], isMinimum || /minimum|^platform(Required|Forbidden)/i.test(key)),
+  );
 }

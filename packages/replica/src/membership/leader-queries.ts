@@ -172,7 +172,7 @@ export class LeaderQueries {
       if (status.term > term && status.leaderId !== 0) return this.#ledBy(status, from);
       const isDue = status.role === 'leader' && scheduler.monotonicMs() >= againMs;
       if (isDue && liveness.mayStepDown(term) && !this.#isLearnerCatchingUp(status)) {
-        const successor = this.successor();
+        const successor = this.successor(this.#membersAfter(from));
         if (successor === undefined) throw noSuccessor(from);
         engine.transferLeadership(successor.nodeId);
         againMs = scheduler.monotonicMs() + TRANSFER_MS;
@@ -185,11 +185,11 @@ export class LeaderQueries {
   }
 
   /** The responding voter with the longest log whose slot is not being removed. */
-  successor(): PeerIdentity | undefined {
+  successor(members: readonly PeerIdentity[] = this.#members()): PeerIdentity | undefined {
     const { engine, slots, liveness } = this.#options;
     const status = engine.status();
     const matchOf = ({ nodeId }: PeerIdentity) => status.progress.get(nodeId)?.matchIndex ?? 0;
-    const [best] = this.#members()
+    const [best] = members
       .filter(({ nodeId }) => nodeId !== status.nodeId)
       .filter(({ nodeId }) => status.configuration.voters.includes(nodeId))
       .filter((peer) => slots().includes(peer.slot) && liveness.isResponding(peer, status))
@@ -201,6 +201,12 @@ export class LeaderQueries {
   handOver(): void {
     const successor = this.successor();
     if (successor !== undefined) this.#options.engine.transferLeadership(successor.nodeId);
+  }
+
+  /** In this order, repeated transfers reach every voter instead of alternating between two. */
+  #membersAfter(slot: string = ''): readonly PeerIdentity[] {
+    const all = this.#members().toSorted((left, right) => (left.slot < right.slot ? -1 : 1));
+    return [...all.filter((one) => one.slot > slot), ...all.filter((one) => one.slot <= slot)];
   }
 
   #areAllResponding(status: EngineStatus): boolean {

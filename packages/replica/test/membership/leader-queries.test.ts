@@ -110,6 +110,17 @@ it('steps down once for a request that is repeated, and not at once again', asyn
   expect(world.fatal).toEqual([]);
 });
 
+it('reaches every voter when leaders step down in turn', async () => {
+  const world = await founded();
+  const leaders = new Set<string>();
+  for (let turn = 0; turn < 3; turn += 1) {
+    const { cluster } = leaderOf(world);
+    const ended = await world.settled(cluster.leaderQueries.stepDown(cluster.status().term, 5_000));
+    leaders.add(ended.to);
+  }
+  expect(leaders.size).toBe(3);
+});
+
 it('does not step down where nobody could take over', async () => {
   const world = await founded(['witan-0']);
   const { cluster } = leaderOf(world);

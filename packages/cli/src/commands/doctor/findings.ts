@@ -1,7 +1,9 @@
 /** Derives problems and suggested fixes from the replicas' statuses. */
 import { isTrustFailure, type EndpointStatus, type ReplicaStatus } from '@witan/client';
 import { describeError } from '@witan/core';
+import { FORGET_PEERS, joiningProblems } from '../../checks/joining.ts';
 import { reasonOf } from '../../output/attempt-notes.ts';
+import { OLD_DISKS_RISK } from '../../protections/processor-key.ts';
 import { VERSION } from '../../version.ts';
 import { backupFindings } from './backups.ts';
 import { limitFindings, memoryFindings } from './limits.ts';
@@ -70,7 +72,8 @@ export function findingsOf(
     ...(statuses.length === empty.length ? [] : [quorumOf(statuses), versionsOf(statuses)]),
     ...statuses.flatMap((status) => clockOf(status, nowMs)),
     ...statuses.flatMap(servicesOf),
-    ...(statuses.some(({ sealing }) => sealing?.rotationDue) ? [ROTATION_DUE] : []),
+    ...joiningProblems(statuses).map((found) => ({ ...JOINING, found })),
+    ...(statuses.some(({ rotationDue }) => rotationDue) ? [ROTATION_DUE] : []),
     ...statuses.flatMap(volumeOf),
     ...statuses.flatMap(restrictionOf),
     ...limitFindings(statuses),
@@ -246,11 +249,13 @@ function clockOf({ slot, mark }: ReplicaStatus, nowMs: number): readonly Finding
   return [{ check: 'clock', state: 'warning', found, next }];
 }
 
+const JOINING = { check: 'joining', state: 'warning', next: FORGET_PEERS } as const;
+
 const ROTATION_DUE: Finding = {
   check: 'services',
   state: 'warning',
-  found: 'a retired Coordinator build may still decrypt the seed with its processor’s key',
-  next: 'rotate the seed; see docs/operate/processor-key.md#retire-a-build-or-firmware',
+  found: OLD_DISKS_RISK,
+  next: 'run witan rotate seed prepare; see docs/operate/processor-key.md',
 };
 
 /** Checks the services needed to recover from a total loss. */

@@ -96,13 +96,9 @@ export function coordinatorsWith(
   }));
 }
 
-/** The most entries that a Coordinator accepts in `peers`. */
-const PEERS_MAX = 16;
-
 /**
- * The `peers` of new Coordinators: those that they replace, and their own reference values, by
- * which replicas on different firmware can bootstrap together. An entry without a digest stands for
- * the initdata that contains it.
+ * The `peers` of new Coordinators: those that they replace, and their own reference values, which
+ * set their minimum firmware. An entry without a digest stands for the initdata that contains it.
  */
 export function peersOf(
   { coordinatorValues }: MeasuredImages,
@@ -111,7 +107,7 @@ export function peersOf(
   const own = coordinatorValues.map(
     ({ hostData: _snp, mrConfigId: _tdx, initData: _azure, ...values }) => values,
   );
-  return [...replaced, ...own.slice(0, Math.max(0, PEERS_MAX - replaced.length))];
+  return [...replaced, ...own];
 }
 
 /** @throws AttestationError where the values of an image are malformed */

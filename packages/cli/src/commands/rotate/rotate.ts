@@ -14,7 +14,7 @@ import { rotationChange } from '../../approvals/change.ts';
 import { collect, reportGiven, sendEach, type CollectOptions } from '../../approvals/one-by-one.ts';
 import { ACTIVATE_SEED, wordsWithCommitment } from '../../checks/seed-commitment.ts';
 import { noteClocks } from '../../checks/clocks.ts';
-import { noteRetiredPeers } from '../../checks/retired-peers.ts';
+import { noteJoining } from '../../checks/joining.ts';
 import { refuseStranding } from '../../checks/stranded-pods.ts';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
@@ -55,7 +55,7 @@ export async function rotate(
     const withStranded = words === 'seed prepare' || words === ACTIVATE_SEED;
     const before = await client.getRotations({ withStranded });
     refuseStranding(context, before.seed, options);
-    if (withStranded) noteRetiredPeers(context, before.retiredPeers ?? []);
+    if (withStranded) noteJoining(context, [{ ...before, simulated: deployment.simulated }]);
     const step =
       words === CONFIRM
         ? confirmationOf(deployment)

@@ -84,10 +84,11 @@ function answerToJson(answer: EndpointStatus): Output['Status']['replicas'][numb
 /** Notes to print with a replica's row. */
 function explanationOf(answer: EndpointStatus): readonly string[] {
   if (answer.kind === 'ok') {
-    const { slot, explanation, sealing, floorKeeper } = answer.status;
+    const { slot, explanation, sealing, floorKeeper, rotationDue } = answer.status;
     return [
       ...(explanation === 'Serving.' ? [] : [`${slot}: ${explanation}`]),
       ...(sealing === undefined ? [] : [`${slot}: ${describeSealing(sealing)}`]),
+      ...(rotationDue ? [`${slot}: A build or firmware was retired, so rotate the seed.`] : []),
       ...(floorKeeper === undefined
         ? []
         : [`${slot}: Floor keeper ${floorKeeper.provider}: ${describeKeeper(floorKeeper)}.`]),
@@ -106,7 +107,6 @@ function describeSealing(sealing: SealingView): string {
     succeededAtMs === undefined ? 'no response yet' : `last answer ${isoTime(succeededAtMs)}`,
     ...(tokenEndsAtMs === undefined ? [] : [`token ends ${isoTime(tokenEndsAtMs)} ${next}`]),
     ...(failure === undefined ? [] : [`fails with ${failure}`]),
-    ...(sealing.rotationDue ? ['a build was retired, so rotate the seed'] : []),
   ];
   return `Sealing provider ${provider}: ${parts.join('; ')}.`;
 }

@@ -32,6 +32,7 @@ export const UPGRADE_COMMANDS: readonly Definition[] = [
     description: 'replace the Coordinators on Kubernetes with this version, or with new settings',
     flags: {
       ...COORDINATOR_SETTINGS,
+      '--forget-peers': 'keep the build, and stop trusting replaced builds and older firmware',
       '--allow-downgrade': 'allow looser platform requirements than the manifest has',
       ...ROLLOUT,
     },

@@ -85,6 +85,7 @@ export async function waitForRollout(
   steps: Steps,
   { statefulSet }: Live,
   { hostData, replicas }: { readonly hostData: string; readonly replicas: number },
+  whileWaiting: (pods: readonly KubeObject[]) => Promise<void>,
 ): Promise<void> {
   let most = -1;
   let deadlineMs = 0;
@@ -104,6 +105,7 @@ export async function waitForRollout(
         'fix the cause and rerun this command, or pass another --image or --settings',
       );
     }
+    await whileWaiting(pods);
     await pause(POLL_INTERVAL_MS, steps.context.signal);
   }
   await waitForPods(steps, { objects: [statefulSet] });

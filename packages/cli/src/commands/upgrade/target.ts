@@ -5,6 +5,7 @@
 import { dirname } from 'node:path/posix';
 import { isDeepStrictEqual } from 'node:util';
 import { parseReferenceValues } from '@witan/attestation';
+import type { MembersAnswer } from '@witan/client';
 import { fieldsOf, fromUtf8 } from '@witan/core';
 import { installation, isOnAzure, type Placement } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
@@ -25,6 +26,7 @@ import {
 } from '../install/reference-values.ts';
 import { configurationOf, type Documents, type Initdata } from '../../protections/documents.ts';
 import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
+import { isLimited, limitedTo, trustedVoters } from './forget-peers.ts';
 import { blocked, type Live } from './live.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
 
@@ -35,7 +37,7 @@ export interface Before {
   readonly documents: Documents;
   readonly live: Live;
   readonly manifest: ValidatedManifest;
-  readonly slots: readonly string[];
+  readonly members: MembersAnswer;
 }
 
 /** The installation to arrive at. */
@@ -71,11 +73,11 @@ export function changesPlacement(options: InstallOptions): boolean {
 /** @throws CliError CLI_UPGRADE_BLOCKED, and those of `witan install` */
 export async function chooseTarget(
   context: CommandContext,
-  options: InstallOptions,
+  options: InstallOptions & { readonly forgetPeers?: boolean },
   simulatedTee: SimulatedTee | undefined,
   before: Before,
 ): Promise<Target> {
-  const { values, installed, live, manifest } = before;
+  const { installed, live } = before;
   const newest = newestInitdata(before);
   const { peers = [] } = newest.settings as { readonly peers?: readonly unknown[] };
   const kept = keptOptions(before, newest);
@@ -109,11 +111,11 @@ export async function chooseTarget(
     const placement = placementOver(live.placement, resolved.settings.placement, given);
     return { ...resolved, settings: { ...resolved.settings, placement } };
   };
-  const isScale = options.replicas !== undefined;
+  const isSameBuild = options.replicas !== undefined || options.forgetPeers === true;
   const { simulatedKeys } = options;
   const slots = { replicas: String(slotCountOf(newest)), ...(simulatedKeys && { simulatedKeys }) };
   const unchanged = render(before, await resolve(slots, true), peers, installed.replaced);
-  if (isScale && unchanged.isNew) {
+  if (isSameBuild && unchanged.isNew) {
     throw blocked(
       'the Coordinators were installed by another version of witan',
       'run witan upgrade first',
@@ -127,16 +129,48 @@ export async function chooseTarget(
     options.referenceValuesFrom,
     options.azureValues,
   ].some((one) => one !== undefined);
-  const replicas = isResumed ? slots.replicas : String(before.slots.length);
-  const resolved = await resolve({ replicas, ...options }, isScale || (isResumed && !namesBuild));
+  const replicas = isResumed ? slots.replicas : String(before.members.slots.length);
+  const hasBuild = isSameBuild || (isResumed && !namesBuild);
+  const resolved = await resolve({ replicas, ...options }, hasBuild);
   const again = render(before, resolved, peers, installed.replaced);
-  if (!again.isNew) return again;
+  const isForgetting = isResumed && !again.isNew && peers.some(isLimited);
+  if (options.forgetPeers === true || isForgetting) return forgetting(before, again);
+  return again.isNew ? replacing(before, resolved, (running) => running) : again;
+}
+
+/** The first state version whose Coordinators read `incarnations` in `peers`. */
+const INCARNATIONS_SINCE = 5;
+
+/** The target of `--forget-peers`. @param current what the other options lead to */
+function forgetting(before: Before, current: Target): Target {
+  const { resolved, settings, replaced, isNew } = current;
+  const { members, live } = before;
+  const isResumed = replaced.length > 0;
+  const isOld = members.members.some(({ version }) => version > 0 && version < INCARNATIONS_SINCE);
+  if (isNew || isOld || (isResumed && !settings.peers.some(isLimited))) {
+    throw blocked(
+      '--forget-peers needs Coordinators of this version, and no other change',
+      'finish witan upgrade without it first',
+    );
+  }
+  const unlimited = settings.peers.filter((entry) => !isLimited(entry));
+  const isSufficient = isResumed
+    ? trustedVoters(current, members, live.pods).length > 0
+    : isDeepStrictEqual(unlimited, peersOf(resolved.hardware, []));
+  return isSufficient ? current : replacing(before, resolved, (all) => limitedTo(members, all));
+}
+
+/** @param trust turns the manifest's entries of the running Coordinators into those for `peers` */
+function replacing(
+  before: Before,
+  resolved: ResolvedInstallation,
+  trust: (running: readonly unknown[]) => readonly unknown[],
+): Target {
   refuseLoopbackImage(resolved.settings);
-  const known = new Set(values.coordinatorValues.map(configurationOf));
-  const running = coordinatorsIn(manifest).filter((entry) => known.has(digestIn(entry)));
-  if (running.length > 0)
-    return render(before, resolved, peersOf(resolved.hardware, running), running);
-  throw outdated('the active manifest lists none of their Coordinators');
+  const known = new Set(before.values.coordinatorValues.map(configurationOf));
+  const running = coordinatorsIn(before.manifest).filter((entry) => known.has(digestIn(entry)));
+  if (running.length === 0) throw outdated('the active manifest lists none of their Coordinators');
+  return render(before, resolved, peersOf(resolved.hardware, trust(running)), running);
 }
 
 /** @param peers the Coordinators that a new replica accepts before it has a manifest */

@@ -6,7 +6,7 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { pause, type MembersAnswer } from '@witan/client';
-import { clip, printable } from '@witan/core';
+import { clip, CodedError, printable } from '@witan/core';
 import { usesProcessorKey } from '@witan/keys';
 import { objectsOf, readSources } from '@witan/kubernetes';
 import { slotsOf } from '@witan/kubernetes/settings';
@@ -40,6 +40,7 @@ import { readReferenceValues } from '../../reference-values/reference-values-fil
 import { fetchValues, publishValues } from '../../workspace/published.ts';
 import { clusterOptionsIn, openWorkspace, type Workspace } from '../../workspace/workspace.ts';
 import { requireHealthy, slotsDown, workloadsAtRisk } from './checks.ts';
+import { isLimited, moveLeadership } from './forget-peers.ts';
 import { blocked, countUpdated, readLive, waitForRollout, type Live, type Named } from './live.ts';
 import {
   Owners,
@@ -65,6 +66,7 @@ export interface UpgradeOptions extends InstallOptions, OwnerOptions {
   readonly initdata?: readonly string[];
   readonly skipPodCheck?: boolean;
   readonly allowDowngrade?: boolean;
+  readonly forgetPeers?: boolean;
 }
 
 /** The options before the workspace has supplied its defaults. */
@@ -90,6 +92,7 @@ interface Step {
 }
 
 const POLL_INTERVAL_MS = 250;
+const LEADER_CHECK_MS = 10_000;
 const ROTATE_NEXT =
   'The old Coordinators can decrypt the seed on their disks until you rotate it.\n' +
   'Next: witan rotate seed prepare\n';
@@ -116,14 +119,7 @@ export async function upgrade(
   const { manifest } = state.deployment;
   const directories = [...(options.initdata ?? []), ...(await deployedIn(workspace))];
   const local = await readDocuments({ manifest: options.referenceValues, initdata: directories });
-  const before = {
-    values,
-    installed,
-    documents: local,
-    live,
-    manifest,
-    slots: state.members.slots,
-  };
+  const before = { values, installed, documents: local, live, manifest, members: state.members };
   const target = await chooseTarget(context, options, simulatedTee, before);
   if (!options.allowDowngrade) refuseDowngrades(loosenedBy(manifest, withTarget(manifest, target)));
   const documents = new Map([...local, ...documentsIn(live, target)]);
@@ -402,9 +398,17 @@ async function apply({ steps, options, owners, target, slots }: Job): Promise<vo
 
 async function rollOut(job: Job): Promise<void> {
   const { steps, owners, live, target, slots } = job;
-  await waitForRollout(steps, live, {
-    hostData: target.installation.hostData,
-    replicas: slots.length,
+  const goal = { hostData: target.installation.hostData, replicas: slots.length };
+  let checkAtMs = 0;
+  await waitForRollout(steps, live, goal, async (pods) => {
+    if (!target.settings.peers.some(isLimited) || performance.now() < checkAtMs) return;
+    try {
+      await owners.withCluster((state) => moveLeadership(state, target, pods));
+    } catch (error) {
+      // Replicas come and go during a rollout, which has its own timeout.
+      if (!(error instanceof CodedError) || error.code === 'CLI_UPGRADE_BLOCKED') throw error;
+    }
+    checkAtMs = performance.now() + LEADER_CHECK_MS;
   });
   await owners.withCluster((state) =>
     waitForMembers(job, state, (members) => slotsDown(members, slots).length === 0),

@@ -11,7 +11,7 @@ import type {
 import type { ValidatedManifest } from '@witan/manifest';
 import { adviceOnOverlaps } from '../../applications/clashes.ts';
 import { onlyApplication } from '../../applications/parts.ts';
-import { noteRetiredPeers } from '../../checks/retired-peers.ts';
+import { noteJoining } from '../../checks/joining.ts';
 import type { CommandContext } from '../../context.ts';
 import { describeKeeper, newestKeeper } from '../../output/floor-text.ts';
 import {
@@ -28,7 +28,7 @@ import { writeOutput } from '../../files.ts';
 import { SIMULATED_WARNING, table, type Output } from '../../output/printer.ts';
 import { inCluster } from '../../protections/cluster-items.ts';
 import { readDocuments, type DocumentOptions } from '../../protections/documents.ts';
-import { attestedReplicas } from '../../protections/replicas.ts';
+import { attestedReplicas, oldDisks } from '../../protections/replicas.ts';
 import {
   inOrder,
   missingIn,
@@ -97,7 +97,9 @@ export async function verify(
     active === undefined
       ? NO_MANIFEST
       : inCluster(reviewOf(active, documents), checked, active, documents);
-  const items = inOrder([attestedReplicas(checked, statuses), ...listed.items]);
+  const answered = statuses.flatMap((one) => (one.kind === 'ok' ? [one.status] : []));
+  const reported = [attestedReplicas(checked, statuses), ...oldDisks(answered)];
+  const items = inOrder([...reported, ...listed.items]);
   const shared =
     application && found.active && adviceOnOverlaps(undefined, found.active, application.name);
   const review = { ...listed, items, advice: [...listed.advice, ...(shared ?? [])] };
@@ -120,10 +122,7 @@ export async function verify(
     json,
     describe(report, { isPinned, nameOf, verbose, workloads, keeper, review, protections }),
   );
-  const retired = statuses.flatMap((one) =>
-    one.kind === 'ok' ? (one.status.retiredPeers ?? []) : [],
-  );
-  if (retired.length > 0) noteRetiredPeers(context, retired);
+  noteJoining(context, answered);
   const findings = checked.ok
     ? await diagnose(context, options, { client, answers: statuses }, application?.name)
     : undefined;

@@ -10,6 +10,7 @@ import { approvalFromWire } from '../../peers/wire.ts';
 import { clusterOf, currentView, type ServiceContext } from '../context.ts';
 import { acceptableManifest } from './received-manifests.ts';
 import { acceptable, refusalOf } from '../refusals.ts';
+import { refuseLockout } from '../write/quorum-guard.ts';
 
 /** Ends the parsing of a manifest that is too expensive to parse for a stranger (I10). */
 class TooLargeUnsigned extends Error {}
@@ -29,12 +30,14 @@ export async function checkManifest(
   }
   await currentView(context);
   const cluster = clusterOf(context);
+  const isWaived = manifest.allowQuorumLossAtGeneration === cluster.generation + 1;
   const refusal = acceptable(() => {
     const approvals = request.approvals.slice(0, APPROVALS_MAX).map(approvalFromWire);
     const approved = { approvals, timeMs: context.clock.now() };
     return (
       (cluster.generation === 0 ? refuseSigners(context, manifest, request) : undefined) ??
-      cluster.state.machine.previewManifest(manifest, approved, context.crypto)
+      cluster.state.machine.previewManifest(manifest, approved, context.crypto) ??
+      (isWaived ? undefined : refuseLockout(context.rules, manifest))
     );
   });
   if (refusal !== undefined) throw refusalOf(refusal);

@@ -50,7 +50,7 @@ export function rotationService(context: ServiceContext): ServiceRegistration<Pe
         rootCertificates: [view.rootCertificate, rotations.root.beside].filter(
           (one) => one !== undefined,
         ),
-        retiredPeers: context.rules.retiredPeers(),
+        ...context.rules.joining(),
         sealingPending: cluster.isRekeyingDue,
         ...(manifest === undefined ? {} : { highWaterMark: context.signing.mark(cluster) }),
       };

@@ -12,6 +12,7 @@ import type { EngineStatus, Phase, RecoveryProgress, Replica } from '@witan/repl
 import { isSimulated, usageOf, type Usage } from '@witan/state-machine';
 import { memberToWire } from '../../peers/wire.ts';
 import type { FloorState } from '../../floor/checkpoint-writer.ts';
+import { isRotationDue } from '../../sealing/rotation-due.ts';
 import type { SealingState } from '../../sealing/seed-wrapping.ts';
 import type { BestMark, ServiceContext } from '../context.ts';
 import { explainProgress, progressToWire } from '../../recovery/progress.ts';
@@ -51,7 +52,7 @@ export function statusOf(
     version: context.version,
     ...mark,
     simulated: context.simulatedSelf,
-    retiredPeers: context.rules.retiredPeers(),
+    ...context.rules.joining(),
     refusedAttestations: context.rules
       .recentRefusals()
       .map(({ checks, count, lastMs, ...peer }) => {
@@ -80,6 +81,7 @@ export function statusOf(
     issuedIdentities: BigInt(view.issuedCount),
     simulated: isSimulatedCluster(context),
     backupConfirmedBy: context.backups.confirmedBy,
+    rotationDue: isRotationDue(view),
     limits: limitsOf(context).map(limitToWire),
     members: cluster.members().map((member) => {
       const progress = status.progress.get(member.nodeId);
@@ -119,7 +121,6 @@ function sealingToWire({
   tokenEndsAtMs = unixMillis(0),
   failure = '',
   renewsToken = false,
-  rotationDue = false,
 }: SealingState): MessageInitShape<typeof SealingStatusSchema> {
   const [succeeded, ends] = [BigInt(succeededAtMs), BigInt(tokenEndsAtMs)];
   return {
@@ -128,7 +129,6 @@ function sealingToWire({
     tokenEndsAtMs: ends,
     failure,
     renewsToken,
-    rotationDue,
   };
 }
 

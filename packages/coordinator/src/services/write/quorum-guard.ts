@@ -1,4 +1,5 @@
 /** Refuses a manifest update or a slot change that would leave no live quorum (I14). */
+import type { ValidatedManifest } from '@witan/manifest';
 import type { Cluster, MemberChange, PeerIdentity, QuorumLoss } from '@witan/replica';
 import type { CommandResult } from '@witan/state-machine';
 import type { Written } from '../../commands/operations.ts';
@@ -13,24 +14,35 @@ export type QuorumGuard = (
   commit: () => Promise<Written | undefined>,
 ) => Promise<Written | undefined>;
 
-const SPANNING = {
-  kind: 'refused',
-  code: 'QUORUM_WOULD_BE_LOST',
-  path: 'coordinators',
-  expected: 'only bare metal or only Azure, or allowQuorumLossAtGeneration for a migration',
-} as const;
+type JoinRules = Pick<Rules, 'unjoinableIn' | 'belowMinimumIn'>;
+
+const LOCKOUT = { kind: 'refused', code: 'QUORUM_WOULD_BE_LOST', path: 'coordinators' } as const;
+
+/** Refuses a manifest that accepts leaders through which a restarted replica could not join. */
+export function refuseLockout(
+  rules: JoinRules,
+  manifest: ValidatedManifest,
+): CommandResult | undefined {
+  const tee = rules.unjoinableIn(manifest)?.tee;
+  const platform = tee ?? rules.belowMinimumIn(manifest);
+  if (platform === undefined) return undefined;
+  const expected =
+    tee === undefined
+      ? 'the measured minimum firmware; lower it with ' +
+        'witan upgrade --reference-values-from FILE --allow-downgrade'
+      : 'only bare metal or only Azure, or allowQuorumLossAtGeneration for a migration';
+  const found = `an entry for ${platform} whose replicas could lock out restarted ones`;
+  return { ...LOCKOUT, expected, found };
+}
 
 /** Appraises each member's evidence against the proposed manifest. */
 export function quorumGuard(
-  rules: Pick<Rules, 'meetsOwn' | 'isAccepted' | 'unjoinableIn'>,
+  rules: JoinRules & Pick<Rules, 'meetsOwn' | 'isAccepted'>,
 ): QuorumGuard {
   return async (cluster, change, timeoutMs, commit) => {
     const manifest = 'manifest' in change ? change.manifest : undefined;
-    const unjoinable = manifest && rules.unjoinableIn(manifest);
-    if (unjoinable !== undefined) {
-      const found = `an entry for ${unjoinable.tee} whose replicas could lock out restarted ones`;
-      return { index: cluster.state.machine.appliedIndex, result: { ...SPANNING, found } };
-    }
+    const lockout = manifest && refuseLockout(rules, manifest);
+    if (lockout) return { index: cluster.state.machine.appliedIndex, result: lockout };
     const own = manifest && (await rules.meetsOwn(manifest));
     const verdicts = new Map<string, boolean>();
     const accepts = ({ nodeId, incarnation }: PeerIdentity): boolean => {

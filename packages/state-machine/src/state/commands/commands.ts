@@ -53,6 +53,11 @@ import {
   type TransitKeyCode,
   type TransitKeyStored,
 } from './transit-keys.ts';
+import {
+  USE_PROCESSOR_KEY,
+  type ProcessorKeyRecorded,
+  type UseProcessorKeyCommand,
+} from './use-processor-key.ts';
 import { USE_VERSION, type UseVersionCommand, type VersionInUse } from './versions.ts';
 import {
   CHANGE_VOLUME,
@@ -133,6 +138,7 @@ export type Command =
   | UseVersionCommand
   | CreateTransitKeyCommand
   | SeedCandidateCommand
+  | UseProcessorKeyCommand
   | UseVolumeCommand
   | ChangeVolumeCommand
   | ChangeSecretsCommand
@@ -152,6 +158,7 @@ export type Success =
   | VersionInUse
   | TransitKeyStored
   | CandidateRecorded
+  | ProcessorKeyRecorded
   | VolumeUsed
   | VolumeChanged
   | SecretsChanged
@@ -186,6 +193,7 @@ const COMMANDS: { readonly [One in Command as One['kind']]: TypeOf<One> } = {
   'use-version': USE_VERSION,
   'create-transit-key': CREATE_TRANSIT_KEY,
   'seed-candidate': SEED_CANDIDATE,
+  'use-processor-key': USE_PROCESSOR_KEY,
   'use-volume': USE_VOLUME,
   'change-volume': CHANGE_VOLUME,
   'change-secrets': CHANGE_SECRETS,
@@ -198,6 +206,7 @@ const PLAIN_KINDS = [
   'change-slots',
   'withdraw',
   'create-transit-key',
+  'use-processor-key',
   'use-volume',
   'change-volume',
   'change-secrets',

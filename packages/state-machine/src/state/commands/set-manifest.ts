@@ -46,6 +46,7 @@ import { nextShares } from '../tables/recovery-shares.ts';
 import { refused, type Refused, type Conflict } from '../refusals.ts';
 import { planRevisions, type RevisionsUpdate } from '../revisions/update.ts';
 import { GRANTS } from './grant-read.ts';
+import { PROCESSOR_KEYS, processorKeysAfter } from './use-processor-key.ts';
 import type { StateView } from '../view.ts';
 import { REQUEST_KEY } from '../../encoding/request-key.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
@@ -150,6 +151,7 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
     if ('kind' in next) return next;
     const { generation, timeMs } = next.signed.transition;
     const ownerChanges = ownerChangesAfter(context.view, generation, next.manifest);
+    const processorKeys = processorKeysAfter(context.view, next.manifest);
     const lastApproved = lastApprovedAfter(context.view, next);
     const endsGrants = changesOwners(context.view.manifest, next.manifest);
     const scope = scopeOf(command);
@@ -169,6 +171,7 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
         if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
         if (lastApproved !== undefined) sections.set(LAST_APPROVED, lastApproved);
         if (scopes ?? sections.get(SCOPES)) sections.set(SCOPES, scopes);
+        if (processorKeys !== undefined) sections.set(PROCESSOR_KEYS, processorKeys);
         ledger.prune(() => unprunedOf(context.view));
         unrenewed.forget();
         dropStale(state, scope, context);

@@ -274,6 +274,14 @@ export declare type GetRotationsResponse = Message<"witan.user.v1.GetRotationsRe
    * @generated from field: repeated string retired_peers = 40;
    */
   retiredPeers: string[];
+
+  /**
+   * The minimum firmware in this replica's initdata, compared with the manifest's: none, lower,
+   * equal or higher. Empty without a manifest, and up to version 0.3.0.
+   *
+   * @generated from field: string measured_minimum = 45;
+   */
+  measuredMinimum: string;
 };
 
 /**

@@ -791,6 +791,21 @@ export declare type GetStatusResponse = Message<"witan.user.v1.GetStatusResponse
    * @generated from field: repeated string retired_peers = 40;
    */
   retiredPeers: string[];
+
+  /**
+   * The minimum firmware in this replica's initdata, compared with the manifest's: none, lower,
+   * equal or higher. Empty without a manifest, and up to version 0.3.0.
+   *
+   * @generated from field: string measured_minimum = 45;
+   */
+  measuredMinimum: string;
+
+  /**
+   * Whether retired Coordinators may be able to unwrap the active seed with a processor's key.
+   *
+   * @generated from field: bool rotation_due = 46;
+   */
+  rotationDue: boolean;
 };
 
 /**
@@ -1039,13 +1054,6 @@ export declare type SealingStatus = Message<"witan.user.v1.SealingStatus"> & {
    * @generated from field: bool renews_token = 5;
    */
   renewsToken: boolean;
-
-  /**
-   * Whether a retired build may be able to unwrap the active seed with its processor's key.
-   *
-   * @generated from field: bool rotation_due = 6;
-   */
-  rotationDue: boolean;
 };
 
 /**
