@@ -4,7 +4,13 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startDeployment, waitUntilServing, type Deployment } from '@witan/devcluster';
-import { readInitdata, SETTINGS_ENTRY, writeInitdata } from '@witan/manifest';
+import {
+  certificateSecrets,
+  readInitdata,
+  SETTINGS_ENTRY,
+  writeInitdata,
+  type MeshIngress,
+} from '@witan/manifest';
 import { Host, HOST_IPV4 } from './host.ts';
 import { Pod } from './pod.ts';
 
@@ -23,7 +29,8 @@ export interface WorkloadPlan {
   readonly callsPods?: readonly string[];
   /** Gives it the rule for its whole application. */
   readonly callsAny?: boolean;
-  readonly ingress?: readonly { readonly port: number; readonly mode: 'open' | 'tls' }[];
+  readonly ingress?: readonly MeshIngress[];
+  readonly certificates?: readonly string[];
   readonly egress?: readonly string[];
   readonly udpNames?: readonly string[];
   /** In both the manifest and the measured settings. */
@@ -159,6 +166,7 @@ export class MeshFixture {
         return values.map((one) => ({ ...one, hostData }));
       }),
       dnsNames: [name],
+      importedSecrets: plan.workloads[name]?.certificates?.flatMap(certificateSecrets),
       ordinals:
         this.#memberCount(name) === undefined ? undefined : { count: this.#memberCount(name) },
     }));
@@ -250,6 +258,7 @@ export class MeshFixture {
         callsPods: plan.callsPods,
         applicationCalls: plan.callsAny === true ? 'any' : undefined,
         ingress: plan.ingress,
+        certificates: plan.certificates,
         egress: plan.egress,
         udpNames: plan.udpNames,
         ...plan.firewall,

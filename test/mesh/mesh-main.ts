@@ -11,6 +11,7 @@ import { CHANGES } from './scenarios/changes.ts';
 import { EXCEPTIONS } from './scenarios/exceptions.ts';
 import { FAILURES } from './scenarios/failures.ts';
 import { HOSTILE_HOST } from './scenarios/hostile-host.ts';
+import { HTTPS } from './scenarios/https.ts';
 import { KUBERNETES } from './scenarios/kubernetes.ts';
 import { PROGRAMS } from './scenarios/programs.ts';
 import { MeshFixture, type Scenario } from './fixture.ts';
@@ -21,6 +22,7 @@ const SCENARIOS = {
   ...HOSTILE_HOST,
   ...FAILURES,
   ...EXCEPTIONS,
+  ...HTTPS,
   ...CALLS,
   ...CHANGES,
   ...APPLICATIONS,

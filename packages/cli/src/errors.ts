@@ -64,6 +64,12 @@ const USAGE_ERRORS = {
     'some calls may not have been reported; wait until every workload has run on this version of Witan and all replicas are up, or give --allow-incomplete',
   CLI_CALL_NOT_ALLOWED:
     'the Service does not allow calls from this application; add the application to its annotation witan.dev/callers, and set that first',
+  CLI_CERTIFICATE_KEY_EXISTS:
+    'this certificate already has a key, which stays; renew with its earlier request, pass the output of witan secret get as --key, or choose a new name for a new key',
+  CLI_CERTIFICATE_REGRESSES:
+    'the chain is older than the current one or lacks one of its names, and nothing was sent; check the file, or pass the named option',
+  CLI_CERTIFICATE_UNUSABLE:
+    'clients would refuse this key or chain, and nothing was sent; pass the full chain that the CA issued for the request of this certificate',
   CLI_CLUSTER_UNKNOWN:
     'the cluster is not in the configuration directory; check the ID, or add the cluster with witan verify',
   CLI_CONTEXT_UNKNOWN:

@@ -75,10 +75,12 @@ import type { CheckedState } from './responses/response-guard.ts';
 import { CallRunner, PIN, type Keep, type Operation } from './runner/call-runner.ts';
 import {
   checkRecipient,
+  fetchPublicCertificate,
   fetchSecrets,
   fetchUnused,
   sendSecretChange,
   type ChangeSecretsRequest,
+  type PublicCertificate,
   type SecretList,
 } from './owner/secrets.ts';
 import {
@@ -212,6 +214,8 @@ export interface Client extends PodClient {
   listSecrets(): Promise<SecretList>;
   /** The values, volumes and transit keys that no workload uses. A `purge` deletes them. */
   listUnused(): Promise<readonly UnusedItem[]>;
+  /** The public parts of the imported secrets `NAME/tls.key` and `NAME/tls.crt`. */
+  getPublicCertificate(name: string): Promise<PublicCertificate>;
   /** Sets or deletes imported secrets. Values are sent only to the cluster that is pinned. */
   changeSecrets(request: ChangeSecretsRequest): Promise<void>;
   /** Documents of revisions, also proposed ones, for any one owner. Missing ones are left out. */
@@ -442,6 +446,10 @@ class CoordinatorClient extends PodCalls implements Client {
 
   listSecrets(): Promise<SecretList> {
     return this.#calls.run(fetchSecrets);
+  }
+
+  getPublicCertificate(name: string): Promise<PublicCertificate> {
+    return this.#calls.run((attempt) => fetchPublicCertificate(attempt, name));
   }
 
   listUnused(): Promise<readonly UnusedItem[]> {

@@ -88,6 +88,7 @@ export {
   prepareSecrets,
   type ChangeSecretsRequest,
   type PreparedSecrets,
+  type PublicCertificate,
   type SecretList,
   type SecretStatus,
 } from './owner/secrets.ts';

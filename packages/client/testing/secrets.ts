@@ -29,6 +29,7 @@ export function secretService(cluster: TestCluster, enter: Enter): ServiceRegist
       const end = skip + cluster.secretsPageMax;
       return { ...anchors(), secrets: all.slice(skip, end), hasMore: end < all.length };
     },
+    getPublicCertificate: () => Promise.resolve(anchors()),
     listUnused: () => Promise.resolve(anchors()),
     changeSecrets: async ({ update }) => {
       await enter('changeSecrets');

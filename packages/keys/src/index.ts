@@ -149,6 +149,9 @@ export {
 export { workloadIdentityOf, type WorkloadIdentity } from './x509/workload-identity.ts';
 export * from './x509/peer-verifier.ts';
 export { clientCertificatePem } from './owner/client-certificate.ts';
+export { certificateRequestPem } from './owner/certificate-request.ts';
+export { readPrivateKey } from './owner/key-text.ts';
+export * from './x509/public-certificate.ts';
 export * from './volume-disk.ts';
 export * from './volume-label.ts';
 export * from './owner/volume-escrow.ts';

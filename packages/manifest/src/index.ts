@@ -36,7 +36,13 @@ export { changedFields, ownerOnlyFields } from './document/release.ts';
 export { DEPLOYERS_SCOPE, jsonOf, scopePart, withScope } from './document/scopes.ts';
 export * from './document/remember.ts';
 export * from './document/revision.ts';
-export { heldName, isHeldName, isImportedName, versionsOf } from './document/secrets.ts';
+export {
+  certificateSecrets,
+  heldName,
+  isHeldName,
+  isImportedName,
+  versionsOf,
+} from './document/secrets.ts';
 export * from './document/types.ts';
 export * from './document/accepted.ts';
 export {

@@ -5,6 +5,7 @@ import { APPROVE_COMMANDS } from './approve/command.ts';
 import { AUDIT_COMMANDS } from './audit/command.ts';
 import { BACKUP_COMMANDS } from './backup/command.ts';
 import { CALLS_COMMANDS } from './calls/command.ts';
+import { CERTIFICATE_COMMANDS } from './certificate/command.ts';
 import { CHECK_COMMANDS } from './check/command.ts';
 import { CLUSTER_COMMANDS } from './cluster/command.ts';
 import { COMPLETION_COMMANDS } from './completion/command.ts';
@@ -41,6 +42,7 @@ export const COMMANDS: readonly Definition[] = [
   ...AUDIT_COMMANDS,
   ...BACKUP_COMMANDS,
   ...CALLS_COMMANDS,
+  ...CERTIFICATE_COMMANDS,
   ...CHECK_COMMANDS,
   ...CLUSTER_COMMANDS,
   ...COMPLETION_COMMANDS,

@@ -43,6 +43,10 @@ export interface Output {
 
   readonly CertificateAuthority: { readonly "phase": string; readonly "active": number; readonly "holdersLeft": number; readonly "workloadsLeft": readonly (string)[] };
 
+  readonly CertificateRequest: Output['SecretSet'];
+
+  readonly CertificateSet: Output['SecretSet'];
+
   readonly Change: { readonly "kind": string; readonly "path": string };
 
   readonly Check: { readonly "code": string; readonly "passed": boolean; readonly "expected": string | null; readonly "found": string | null };

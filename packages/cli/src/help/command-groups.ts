@@ -6,7 +6,17 @@ export const COMMAND_GROUPS: ReadonlyMap<string, readonly string[]> = new Map([
   ['Everyday commands', ['install', 'helm', 'deploy', 'doctor', 'verify']],
   [
     'Manage applications',
-    ['application', 'logs', 'connect', 'rollback', 'calls', 'secret', 'volume', 'purge'],
+    [
+      'application',
+      'logs',
+      'connect',
+      'rollback',
+      'calls',
+      'secret',
+      'certificate',
+      'volume',
+      'purge',
+    ],
   ],
   [
     'Generate and approve manifests',

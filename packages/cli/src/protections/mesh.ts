@@ -28,6 +28,10 @@ export interface MeshCall {
 const SIGNS = { none: ' ', added: '+', removed: '-' } as const;
 const ANY_PORT = '*:*';
 const OUTSIDE = '(outside the mesh)';
+const API_SERVER = /^kubernetes\.default(\.|$)/;
+const OBEYS_THE_HOST =
+  'serves outside callers and may read the Kubernetes API; an ingress controller that takes its ' +
+  'routes or certificates from there obeys the host';
 const IN_MESH: Statement = [
   'ok',
   'in the mesh: traffic is mutual TLS between attested pods, but for its exceptions',
@@ -109,9 +113,18 @@ export function exceptionsOf(workload: MeshWorkload | undefined): readonly State
   const { ingress, egress, udpIn, udpOut, udpNames, metrics, evidence } = workload;
   return [
     ...ingress.flatMap(ingressTexts),
+    ...(workload.certificates ?? []).map(
+      (name) =>
+        `presents the public certificate ${name}; browsers verify no attestation, and only a ` +
+        'CAA record keeps the host from getting its own',
+    ),
     ...egress.map(
       (to) => `may connect to ${endpointText(to)}; the host can answer unless the program uses TLS`,
     ),
+    ...(ingress.some(({ mode }) => mode !== 'clients') &&
+    egress.some(({ name }) => API_SERVER.test(name))
+      ? [OBEYS_THE_HOST]
+      : []),
     ...udpIn.map((port) => `anyone can send unprotected UDP to port ${port}`),
     ...udpOut.map((port) => `may send unprotected UDP to port ${port} of any address`),
     ...udpNames.map((name) => `may look up ${name} at the host, to send it unprotected UDP`),

@@ -1,5 +1,6 @@
 /** Keeps pods that lack a secret from replacing running pods. */
 import type { Part, WorkloadJson } from '../applications/parts.ts';
+import { certificateOf } from '../certificates/stored.ts';
 import { CliError } from '../errors.ts';
 import { withVerified } from '../trust/trust.ts';
 import type { Session } from './session.ts';
@@ -14,7 +15,14 @@ export function requireSecrets(part: Part, available: readonly string[]): void {
   const stored = new Set(available);
   const missing = neededBy(part).filter((name) => !stored.has(name));
   if (missing.length === 0) return;
-  throw new CliError('CLI_SECRETS_MISSING', { fields: { secrets: missing.join(', ') } });
+  const presented = [...part.meshWorkloads.values()].flatMap((one) => one['certificates'] ?? []);
+  const certificate = missing
+    .map(certificateOf)
+    .find((name) => name !== undefined && presented.includes(name));
+  const step = certificate && {
+    nextStep: `run witan certificate request and set for ${certificate}`,
+  };
+  throw new CliError('CLI_SECRETS_MISSING', { fields: { secrets: missing.join(', '), ...step } });
 }
 
 /** As `requireSecrets`, with the cluster's current secrets. */

@@ -142,6 +142,7 @@ export function droppedProtections(
       return [
         ...missing.filter(isNew),
         ...(isUnmeshed ? [{ id: 'mesh', text: 'leaves the mesh' }] : []),
+        ...changedCertificates(before, after, name),
         ...volumes.map((one) => ({
           id: 'encrypted-volumes',
           text: `loses the encrypted volume ${one}`,
@@ -160,6 +161,21 @@ export function droppedProtections(
       text: `${name} is removed with its encrypted volumes`,
     }));
   return [...weaker, ...removed];
+}
+
+/** A rollback or a stale file must not end HTTPS, or bring back a key that was replaced (I15). */
+function changedCertificates(
+  before: ValidatedManifest,
+  after: ValidatedManifest,
+  workload: string,
+): readonly Weakening[] {
+  const [old, now] = [before, after].map(({ mesh }) =>
+    mesh?.workloads.get(workload)?.certificates?.join(', '),
+  );
+  if (old === undefined || old === now) return [];
+  return [
+    { id: 'certificates', text: `presents ${now ?? 'no public certificate'} instead of ${old}` },
+  ];
 }
 
 function missingByWorkload(

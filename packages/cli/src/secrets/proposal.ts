@@ -1,8 +1,16 @@
 /** Checks a proposed change of secrets against the approving owner's own copy of the values. */
 import { nodeCrypto } from '@witan/keys';
-import { secretCommitment, type SecretChange, type SecretContent } from '@witan/manifest';
+import {
+  certificateSecrets,
+  secretCommitment,
+  type SecretChange,
+  type SecretContent,
+} from '@witan/manifest';
+import { describeLeaf, parseChain, parseKey } from '../certificates/pem.ts';
+import { certificateOf, PUBLIC_SALT, valuesOf } from '../certificates/stored.ts';
 import type { CommandContext } from '../context.ts';
 import { CliError, missingOption } from '../errors.ts';
+import { readText } from '../files.ts';
 import { readSalt, readValues, type ValueOptions, type Values } from './values.ts';
 
 /** Whether a change sets exactly the secrets that have these values. */
@@ -23,15 +31,39 @@ export async function contentOfProposal(
   change: SecretChange,
 ): Promise<SecretContent | undefined> {
   if (change.action === 'delete') return undefined;
-  if (options.saltFile === undefined) {
-    const expected = "the proposer's salt file, and your copy of the value: --from-file or --file";
-    throw missingOption({ option: '--salt-file', expected });
-  }
-  const salt = await readSalt(options.saltFile);
+  const { saltFile } = options;
+  const salt = saltFile === undefined ? PUBLIC_SALT : await readSalt(saltFile);
   const names = change.secrets.map(({ name }) => name);
-  const values = await readValues(context, names, options);
+  const values = await (saltFile === undefined ? readCertificate : readValues)(
+    context,
+    names,
+    options,
+  );
   const content = { salt, values: names.flatMap((name) => values.get(name) ?? []) };
   const commitment = secretCommitment(change.secrets, content, nodeCrypto);
   if (setsNames(change, values) && commitment === change.commitment) return content;
   throw new CliError('CLI_SECRET_DIFFERS');
+}
+
+/** Only the proposals of `witan certificate` have no salt file. */
+async function readCertificate(
+  { printer }: CommandContext,
+  names: readonly string[],
+  { fromFile }: ValueOptions,
+): Promise<Values> {
+  const [name, ...others] = new Set(names.map(certificateOf));
+  if (name === undefined || others.length > 0) {
+    const expected = "the proposer's salt file, and your copy of the value: --from-file or --file";
+    throw missingOption({ option: '--salt-file', expected });
+  }
+  if (fromFile === undefined) {
+    const expected =
+      'the proposed key or chain; for a proposal of witan secret set, also --salt-file';
+    throw missingOption({ option: '--from-file', expected });
+  }
+  const text = await readText(fromFile, 'key or certificate chain');
+  const [hasKey, hasChain] = certificateSecrets(name).map((one) => names.includes(one));
+  const chain = hasChain ? parseChain(text) : undefined;
+  if (chain !== undefined) printer.note(`  certificate ${describeLeaf(chain[0])}\n`);
+  return valuesOf(name, hasKey ? parseKey(text) : undefined, chain);
 }

@@ -1,5 +1,6 @@
 /** Rollbacks, records of 0.3.0 and `witan helm leave` drop nothing that no option names (I16). */
 import { fromUtf8, utf8 } from '@witan/core';
+import { certificateSecrets } from '@witan/manifest';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { partOf } from '../../src/applications/parts.ts';
 import type { Reader } from '../../src/approvals/read-values.ts';
@@ -28,7 +29,7 @@ beforeAll(async () => {
 }, 60_000);
 
 /** The application `shop`, with more fields in the entries of its workloads. */
-function shop(web: object = {}, db: object = {}) {
+function shop(web: object = {}, db: object = {}, mesh?: object) {
   const json = JSON.parse(fromUtf8(generated.merged.bytes)) as {
     workloads: Record<string, object>;
   };
@@ -36,7 +37,7 @@ function shop(web: object = {}, db: object = {}) {
     web: { ...json.workloads['web'], ...web },
     db: { ...json.workloads['db'], ...db },
   };
-  const manifest = parseStored(utf8(JSON.stringify({ ...json, workloads })));
+  const manifest = parseStored(utf8(JSON.stringify({ ...json, workloads, ...(mesh && { mesh }) })));
   const revisions = new Revisions('shop', { deployment: { manifest } } as Reader);
   const first = revisionOfPart(revisions, partOf(manifest, 'shop'), generated.documents);
   const session = { active: { manifest }, steps: { live: () => Promise.resolve([]) } };
@@ -69,6 +70,23 @@ describe('a rollback without objects', () => {
     const unprotected = objects && unprotectedIn(objects, new Map());
     const earlier = { ...first, part: { ...first.part, workloads }, unprotected };
     expect(await stopOf(restoreRevision(recorded, earlier, {}))).toBe(expected);
+  });
+
+  it.each([
+    [['default/new'], ''],
+    [['default/old'], 'certificates'],
+    [undefined, 'certificates'],
+  ])('to a revision with the public certificates %j (I15)', async (earlier, expected) => {
+    const presenting = (certificates: string[] | undefined) =>
+      shop(
+        { importedSecrets: certificates?.flatMap(certificateSecrets) },
+        {},
+        { workloads: { web: { namespace: 'default', address: 1, certificates } } },
+      );
+    const { first, ...recorded } = presenting(['default/new']);
+    recorded.revisions.begin(first);
+    const target = { ...first, part: presenting(earlier).first.part, unprotected: [] };
+    expect(await stopOf(restoreRevision(recorded, target, {}))).toBe(expected);
   });
 
   it('releases a value that another application uses only with --expose-secret', async () => {

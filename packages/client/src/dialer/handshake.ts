@@ -8,6 +8,7 @@ import {
   clientCertificatePem,
   loadApprovalKey,
   ownerKeyKindOf,
+  POD_CERTIFICATE_PROTOCOL,
   readChain,
   spkiFingerprint,
   spkiOf,
@@ -51,7 +52,11 @@ export function openUnverified(address: string, { context }: ClientTls): TLSSock
   // The name is only for load balancers that route by it.
   const name = isIP(host) === 0 && { servername: host };
   const options = { host, port, ...name, secureContext: context, allowHalfOpen: true };
-  return connect({ ...options, rejectUnauthorized: false })
+  return connect({
+    ...options,
+    ALPNProtocols: [POD_CERTIFICATE_PROTOCOL],
+    rejectUnauthorized: false,
+  })
     .on('error', () => undefined)
     .setNoDelay()
     .setKeepAlive(true, KEEPALIVE_MS);

@@ -1,5 +1,5 @@
 /** Lists imported secrets, and submits the owners' changes to them. */
-import { fromHex, type ClusterId, type Sha256Hex } from '@witan/core';
+import { fromHex, toHex, type ClusterId, type Sha256Hex } from '@witan/core';
 import { nodeCrypto, nodeRandom } from '@witan/keys';
 import {
   decodeUnusedItems,
@@ -48,6 +48,14 @@ export interface SecretList {
   readonly mark: HighWaterMark;
   /** Other names start after this version. Absent until the cluster drops deleted names. */
   readonly forgottenVersion?: number;
+}
+
+/** The public parts of an imported key and chain. Undefined if missing or unreadable. */
+export interface PublicCertificate {
+  /** The SHA-256 of the key's DER SubjectPublicKeyInfo, in hex. */
+  readonly keyFingerprint: string | undefined;
+  /** DER. Also undefined unless a workload presents it. */
+  readonly leaf: Uint8Array | undefined;
 }
 
 /** A change with all its approvals. Owners sign its `secretChangeBytes`. */
@@ -128,6 +136,19 @@ export async function fetchSecrets({ connection, timeoutMs }: Attempt): Promise<
     return { secrets, mark, ...(forgottenVersion > 0 && { forgottenVersion }) };
   }
   throw malformed(`at most ${PAGES_MAX} pages`, 'more');
+}
+
+/** @throws like `fetchSecrets` */
+export async function fetchPublicCertificate(
+  { connection, timeoutMs }: Attempt,
+  name: string,
+): Promise<PublicCertificate> {
+  const method = SecretService.method.getPublicCertificate;
+  const { keyFingerprint, leaf } = await connection.unary(method, { name }, { timeoutMs });
+  return {
+    keyFingerprint: toHex(keyFingerprint) || undefined,
+    leaf: leaf.length > 0 ? leaf : undefined,
+  };
 }
 
 /** A change between two pages can hide items until the next call. @throws like `fetchSecrets` */

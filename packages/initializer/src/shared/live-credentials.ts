@@ -6,6 +6,7 @@ import { workloadIdentityOf, type WorkloadIdentity } from '@witan/keys';
 import { meshViewOf, readMesh, type MeshView } from '@witan/manifest';
 import { InitializerError } from '../errors.ts';
 import { MESH_FILE } from './files/mesh-rules.ts';
+import { readPublicPairs, type PublicPair } from './files/public-certificates.ts';
 import { VALID_FROM_FILE } from './output.ts';
 
 /** One consistent set of the pod's files. */
@@ -22,6 +23,7 @@ export interface PodCredentials extends WorkloadIdentity {
   readonly notAfter: number;
   /** Denies everything if the manifest does not list the pod in the mesh. */
   readonly mesh: MeshView;
+  readonly publicPairs?: readonly PublicPair[];
 }
 
 /** What the proxy needs from the renewer. */
@@ -86,6 +88,7 @@ async function readCredentials(directory: string): Promise<PodCredentials> {
       validFrom: new Map(Object.entries(JSON.parse(validFrom) as Record<string, number>)),
       notAfter: Date.parse(certificate.validTo),
       mesh: meshViewOf(readMesh(rules), identity.workload),
+      publicPairs: await readPublicPairs(directory),
     };
   } catch (cause) {
     const message = "the pod's credentials cannot be read; delete the pod";

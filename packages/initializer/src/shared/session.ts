@@ -9,6 +9,7 @@ import {
 } from '@witan/client';
 import { isWritten, removeOldVersions, writeOutput } from './files/files.ts';
 import { missingSecrets, writeImported } from './files/imported.ts';
+import { publicPairFiles } from './files/public-certificates.ts';
 import { meshFiles, meshMismatch } from './files/mesh-rules.ts';
 import { outputFiles, removeStaleTokenKeys, secretFiles, trustFiles } from './output.ts';
 import { ATTEMPT_MS, clientFor, outputOf, podInstance, type Pod } from './pod.ts';
@@ -92,7 +93,11 @@ export class Session {
         contentDirectories,
       );
       await removeStaleTokenKeys(settings.outputDirectory, trust);
-      const files = outputFiles(credentials, this.#privateKey);
+      const { certificates = [] } = trust.mesh?.workloads.get(initdata.workload) ?? {};
+      const files = [
+        ...(await publicPairFiles(certificates, importedSecrets, settings.outputDirectory, stderr)),
+        ...outputFiles(credentials, this.#privateKey),
+      ];
       await writeOutput(outputOf(settings), [...meshFiles(initdata, trust.mesh), ...files]);
       await removeOldVersions(settings.outputDirectory, secretFiles(credentials));
     });

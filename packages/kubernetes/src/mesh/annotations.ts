@@ -1,8 +1,10 @@
 /** Parses the annotations of the service mesh. */
 import { textList } from '@witan/core';
 import {
+  certificateSecrets,
   isDnsName,
   isEgressName,
+  isHeldName,
   isReservedMeshPort,
   MESH_LIST_MAX,
   parseEndpoint,
@@ -16,11 +18,16 @@ import { mapIn, type ConfidentialPod } from '../objects/pods.ts';
 
 /** Annotations that change only the manifest. On the object itself, they restart no pod. */
 export const RULE_ANNOTATIONS: Readonly<
-  Record<'calls' | 'callsPods' | 'ingress' | 'clients' | 'egress', string>
+  Record<
+    'calls' | 'callsPods' | 'ingress' | 'certificates' | 'http2' | 'clients' | 'egress',
+    string
+  >
 > = {
   calls: 'witan.dev/calls',
   callsPods: 'witan.dev/calls-pods',
   ingress: 'witan.dev/ingress',
+  certificates: 'witan.dev/ingress-certificate',
+  http2: 'witan.dev/ingress-http2',
   clients: 'witan.dev/clients',
   egress: 'witan.dev/egress',
 };
@@ -49,6 +56,8 @@ export interface MeshAnnotations {
   readonly allowsProposals: boolean;
   readonly callsPods: readonly Located<MeshEndpoint>[];
   readonly ingress: readonly MeshIngress[];
+  /** Each as `NAMESPACE/NAME`. */
+  readonly certificates: readonly Located<string>[];
   readonly egress: readonly Located<MeshEndpoint>[];
   /** The names in `witan.dev/udp-out`. */
   readonly udpNames: readonly string[];
@@ -86,13 +95,17 @@ export function readMeshAnnotations(
     some.filter(({ value }) => value !== AUTO).map((one) => readEndpoint(one, 'SERVICE:PORT'));
   const ofTemplate = itemsOf(valueIn(pod.annotations, MESH_ANNOTATIONS.calls));
   const udpOut = items(MESH_ANNOTATIONS.udpOut).map(readUdpTarget);
+  const ingress = readIngress(items(MESH_ANNOTATIONS.ingress), items(MESH_ANNOTATIONS.clients));
   const portsOut = [...new Set(udpOut.map(({ port }) => port))];
   return {
     calls: callsOf(calls),
     templateCalls: callsOf(ofTemplate).map(({ value }) => value),
     allowsProposals: calls.some(({ value }) => value === AUTO),
     callsPods: items(MESH_ANNOTATIONS.callsPods).map((one) => readEndpoint(one, 'WORKLOAD:PORT')),
-    ingress: readIngress(items(MESH_ANNOTATIONS.ingress), items(MESH_ANNOTATIONS.clients)),
+    ingress: withHttp2(ingress, items(MESH_ANNOTATIONS.http2)),
+    certificates: items(MESH_ANNOTATIONS.certificates).map((one) =>
+      readCertificate(one, pod.namespace, ingress),
+    ),
     egress: items(MESH_ANNOTATIONS.egress).map(readEgress),
     udpNames: udpOut.flatMap(({ name }) => name ?? []),
     firewall: {
@@ -170,6 +183,30 @@ function readIngress(
       throw invalid(item, `at least one key in ${MESH_ANNOTATIONS.clients}`);
     return { port, mode, clients };
   });
+}
+
+function withHttp2(
+  ingress: readonly MeshIngress[],
+  ports: readonly Located<string>[],
+): readonly MeshIngress[] {
+  const named = ports.map((item) => {
+    const entry = ingress.find(({ port, mode }) => mode === 'tls' && String(port) === item.value);
+    if (entry !== undefined) return entry;
+    throw invalid(item, `a port that ${MESH_ANNOTATIONS.ingress} lists as PORT/tls`);
+  });
+  return ingress.map((one) => (named.includes(one) ? { ...one, http2: true } : one));
+}
+
+function readCertificate(
+  item: Located<string>,
+  namespace: string,
+  ingress: readonly MeshIngress[],
+): Located<string> {
+  const value = `${namespace}/${item.value}`;
+  if (!certificateSecrets(value).every(isHeldName))
+    throw invalid(item, 'names of certificates without their namespace, separated by commas');
+  if (ingress.some(({ mode }) => mode === 'tls')) return { ...item, value };
+  throw invalid(item, `PORT/tls in ${MESH_ANNOTATIONS.ingress}; other ports do not present it`);
 }
 
 function readUdpTarget(item: Located<string>): { readonly name?: string; readonly port: number } {

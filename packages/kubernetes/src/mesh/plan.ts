@@ -14,6 +14,7 @@ import type {
 } from '@witan/manifest';
 import { objectDraftOf, type Drafts } from '../objects/drafts.ts';
 import { invalid, type Fields, type Located } from '../fields.ts';
+import { fromEach, named as withMetadata } from '../objects/named.ts';
 import type { KubernetesObject } from '../objects/objects.ts';
 import { isBuiltIn } from '../objects/pods.ts';
 import type { FindContents } from '../policy/contents.ts';
@@ -218,6 +219,9 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
   const udpNames = [...new Set([...requested.udpNames, ...(byPort ?? [])])].filter(
     (host) => !listed.some((call) => `${call.name}.svc` === host),
   );
+  const certificates = requested.certificates.flatMap(
+    (one) => attempt(report, () => checkCertificate(one, context)) ?? [],
+  );
   const { ingress, firewall } = requested;
   const rules = { calls: [...calls.values()], callsPods, ingress, egress, udpNames, ...firewall };
   const unset = { application: undefined, applicationCalls: undefined, observed: [] };
@@ -227,8 +231,18 @@ function workloadOf(member: Member, context: Context): MeshWorkload {
     address: context.addressOf(name),
     ...rules,
     ...unset,
+    ...(certificates.length > 0 && { certificates }),
     ...(externalCalls.length > 0 && { externalCalls }),
   };
+}
+
+/** The values of a Secret in the files belong to a revision, so a rollback would undo a renewal. */
+function checkCertificate(name: Located<string>, { objects, namespace }: Context): string {
+  const isDefined = fromEach(objects, (one) => [withMetadata(one, namespace)]).some(
+    (one) => one.type === 'Secret' && `${one.namespace}/${one.name}` === name.value,
+  );
+  if (!isDefined) return name.value;
+  throw invalid(name, 'a name that no Secret in the files has; use witan certificate set');
 }
 
 function checkEgress(

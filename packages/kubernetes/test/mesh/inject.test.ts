@@ -136,6 +136,22 @@ describe('the mesh section', () => {
     expect(workloads.map((one) => one.initdata)).toEqual(made.workloads.map((one) => one.initdata));
   });
 
+  it('grants a public certificate, without changing the pods', () => {
+    const rules = ['8080/tls', 'ingress-certificate: tls', 'ingress-http2: "8080"'];
+    const text = SHOP.replace('8080/open', rules.join('\n        witan.dev/'));
+    const { mesh, workloads, yaml } = transform(text, MESH);
+    const ingress = [{ port: 8080, mode: 'tls', http2: true }];
+    expect(mesh?.workloads.get('web')).toMatchObject({ ingress, certificates: ['default/tls'] });
+    expect(workloads.flatMap((one) => one.importedSecrets)).toEqual([
+      'default/tls/tls.key',
+      'default/tls/tls.crt',
+    ]);
+    expect(workloads.map((one) => one.initdata)).toEqual(made.workloads.map((one) => one.initdata));
+    expect(transform(yaml).mesh).toEqual(mesh);
+    const secret = '\n---\n{ apiVersion: v1, kind: Secret, metadata: { name: tls } }\n';
+    expect(() => transform(text + secret, MESH)).toThrow(advising('witan certificate set'));
+  });
+
   it('warns if a workload leaves the mesh (I13)', () => {
     const plain = SHOP.replace(/ {6}annotations:\n.*\n.*\n/, '');
     expect(transform(plain, { formerMesh: made.mesh }).meshWarnings).toHaveLength(2);
@@ -149,6 +165,9 @@ describe('the mesh section', () => {
     ['8080/open', '8080/clients', 'at least one key'],
     ['ingress: 8080/open', 'clients: alice', 'key fingerprints'],
     ['ingress: 8080/open', `clients: ${'a'.repeat(64)}`, 'other ports admit anyone'],
+    ['ingress: 8080/open', 'ingress-certificate: tls', 'PORT/tls'],
+    ['ingress: 8080/open', 'ingress-certificate: other/tls', 'without their namespace'],
+    ['ingress: 8080/open', 'ingress-http2: "8080"', 'PORT/tls'],
     ['8080/open', '8080/open, 8080/tls', 'one mode'],
     ['ingress: 8080/open', 'udp-out: "53"', 'answers DNS'],
     ['ingress: 8080/open', 'egress: 10.0.0:443', 'a host name'],

@@ -18,6 +18,8 @@ export interface MeshIngress {
   readonly mode: 'tls' | 'clients' | 'open';
   /** For the mode `clients`: the SHA-256 of each key's DER SubjectPublicKeyInfo, in hex. */
   readonly clients?: readonly string[];
+  /** For the mode `tls`: the program accepts HTTP/2 without TLS, so the proxy offers `h2`. */
+  readonly http2?: true;
 }
 
 /** A destination and its TCP port, written `NAME:PORT`. */
@@ -64,6 +66,8 @@ export interface MeshWorkload extends MeshFirewall {
   /** The entries of `calls` and `callsPods` that come from observed traffic. Updates keep them. */
   readonly observed: readonly MeshEndpoint[];
   readonly ingress: readonly MeshIngress[];
+  /** The public certificates of its `tls` ports, each as `NAMESPACE/NAME`. */
+  readonly certificates?: readonly string[];
   /** Host names, wildcards, addresses or address ranges outside the mesh that it may connect to. */
   readonly egress: readonly MeshEndpoint[];
   /** Further host names or wildcards that resolve, so that it can use them with `udpOut`. */

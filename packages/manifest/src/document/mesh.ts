@@ -3,6 +3,7 @@ import { finishSlices, utf8, type JsonField, type JsonFields, type Slices } from
 import { readDistinct, readDocument } from './field.ts';
 import { coveredServicesSlices, isEgressName, type FindCovered } from './mesh-names.ts';
 import { isDnsName, isLabel, isWildcard, readDnsName, readLabel } from './names.ts';
+import { certificateSecrets, isHeldName } from './secrets.ts';
 import { ManifestError } from '../errors.ts';
 import * as limits from '../limits.ts';
 import type {
@@ -42,6 +43,7 @@ const WORKLOAD_FIELDS = [
   'applicationCalls',
   'observed',
   'udpNames',
+  'certificates',
 ];
 const SERVICE_FIELDS = [...FIRST_FIELDS.service, 'ordinal', 'application', 'callers'];
 const MEMBER_FIELDS = [...FIRST_FIELDS.member, 'anyPod'];
@@ -49,7 +51,7 @@ const PORT_MAX = 65_535;
 const ENDPOINT = /^([^:]{1,253}|\[[0-9a-f:/]{2,43}\]):([1-9][0-9]{0,4})$/;
 const MEMBER = /-(0|[1-9][0-9]{0,8})$/;
 
-type Entry = Pick<MeshWorkload, 'application'>;
+type Entry = Pick<MeshWorkload, 'application'> & { readonly importedSecrets?: readonly string[] };
 
 /** What the parts of one section are checked against. */
 interface Scope {
@@ -89,8 +91,11 @@ export function* parseMesh(
   const findCovered = yield* coveredServicesSlices({ services, clusterDomain });
   const workloads = new Map<string, MeshWorkload>();
   for (const [name, entry] of entries) {
-    const { application } = entryOf(name) ?? {};
-    const own = parseWorkload(name, entry, { ...scope, services, findCovered });
+    const { application, importedSecrets } = entryOf(name) ?? {};
+    const own = {
+      ...parseWorkload(name, entry, { ...scope, services, findCovered }),
+      ...parseCertificates(entry.object(), importedSecrets),
+    };
     workloads.set(name, withExternalCalls({ ...own, application }, entry.object(), services));
     yield;
   }
@@ -310,15 +315,33 @@ function parseApplicationCalls(
   return { applicationCalls, observed };
 }
 
+/** @param granted undefined in an excerpt */
+function parseCertificates(
+  workload: JsonFields,
+  granted: readonly string[] | undefined,
+): Pick<MeshWorkload, 'certificates'> {
+  const list = workload.optional('certificates');
+  const isGranted = (name: string): boolean =>
+    isHeldName(name) && granted?.includes(name) !== false;
+  const read = (item: JsonField): string => {
+    if (certificateSecrets(item.string()).every(isGranted)) return item.string();
+    throw item.invalid('NAMESPACE/NAME whose tls.key and tls.crt are in importedSecrets');
+  };
+  return list ? { certificates: readDistinct(list, [1, limits.MESH_LIST_MAX], read) } : {};
+}
+
 function parseIngress(field: JsonField): MeshIngress {
   const given = field.object().required('mode');
   const mode = given.string();
   if (mode !== 'tls' && mode !== 'clients' && mode !== 'open') {
     throw given.invalid('tls, clients or open');
   }
-  const ingress = field.object(['port', 'mode', ...(mode === 'clients' ? [mode] : [])]);
+  const others = { tls: ['http2'], clients: ['clients'], open: [] }[mode];
+  const ingress = field.object(['port', 'mode', ...others]);
   const port = readPort(ingress.required('port'));
-  if (mode !== 'clients') return { port, mode };
+  const http2 = ingress.optional('http2');
+  if (http2?.boolean() === false) throw http2.invalid('true, or no such field');
+  if (mode !== 'clients') return { port, mode, ...(http2 && { http2: true }) };
   const clients = readDistinct(ingress.required(mode), [1, limits.MESH_LIST_MAX], readFingerprint);
   return { port, mode, clients };
 }
@@ -328,10 +351,11 @@ function readFingerprint(field: JsonField): string {
   throw field.invalid('a key fingerprint of 64 lower-case hex digits');
 }
 
-/** Whether the mesh has a port for named clients, which needs state version 5. */
-export function hasClientPorts(mesh: Mesh | undefined): boolean {
-  return [...(mesh?.workloads.values() ?? [])].some(({ ingress }) =>
-    ingress.some(({ mode }) => mode === 'clients'),
+/** Whether the mesh has named clients, public certificates or HTTP/2, which need state version 5. */
+export function hasLaterIngress(mesh: Mesh | undefined): boolean {
+  return [...(mesh?.workloads.values() ?? [])].some(
+    ({ ingress, certificates }) =>
+      certificates !== undefined || ingress.some(({ mode, http2 }) => mode === 'clients' || http2),
   );
 }
 

@@ -31,7 +31,7 @@ import {
 } from './instances.ts';
 import { parseBrokerSecrets, parseKeyBroker } from './key-broker.ts';
 import * as limits from '../limits.ts';
-import { hasClientPorts, hasLaterFields, parseMesh } from './mesh.ts';
+import { hasLaterIngress, hasLaterFields, parseMesh } from './mesh.ts';
 import {
   ipAddressKey,
   isLabel,
@@ -152,7 +152,7 @@ export function* parseManifestSlices(
   const needsFifth =
     (applications ?? top.optional('deployers')) !== undefined ||
     guests.some(hasDriversPcr) ||
-    hasClientPorts(mesh);
+    hasLaterIngress(mesh);
   const stateVersion = needsFifth ? REVISIONS_SINCE : withoutRevisions;
   yield;
   const content: ManifestContent = {

@@ -27,6 +27,11 @@ export function isHeldName(text: string): boolean {
   return isObject && SECRET_KEY.test(key) && extra === undefined;
 }
 
+/** The imported secrets of the public certificate `NAMESPACE/NAME`. */
+export function certificateSecrets(name: string): readonly [key: string, chain: string] {
+  return [`${name}/tls.key`, `${name}/tls.crt`];
+}
+
 /** Whether `text` can name an imported secret. */
 export function isImportedName(text: string): boolean {
   return isLabel(text) || isHeldName(text);

@@ -26,8 +26,12 @@ export function meshExcerpt(
     ...services.flatMap(workloadsBehind),
     ...own.callsPods.map(({ name }) => name),
   ]);
-  // Earlier pods would reject the excerpt. Without the entry, they keep the port closed.
-  const ingress = own.ingress.filter(({ mode }) => mode !== 'clients' || version >= 2);
+  // Earlier pods would reject the excerpt. They keep ports for named clients closed, and serve the
+  // others with their own certificate and without ALPN.
+  const earlier = version < 2 && {
+    ingress: own.ingress.flatMap(({ port, mode }) => (mode === 'clients' ? [] : { port, mode })),
+    certificates: [],
+  };
   const workloads = new Map<string, MeshWorkload>();
   for (const other of mesh.workloads.values()) {
     const calls = other.calls.filter((call) => served.has(endpointText(call)));
@@ -37,9 +41,10 @@ export function meshExcerpt(
     const rules = { calls, callsPods, applicationCalls, observed: [], ingress: [], egress: [] };
     const isCaller = calls.length + callsPods.length > 0 || mayCallAnyPort(own, other);
     if (other === own)
-      workloads.set(workload, { ...own, ingress, observed: [], externalCalls: [] });
+      workloads.set(workload, { ...own, ...earlier, observed: [], externalCalls: [] });
     else if (named.has(other.name) || isCaller) {
-      workloads.set(other.name, { ...other, ...rules, externalCalls: [], udpNames: [], ...CLOSED });
+      const unused = { externalCalls: [], udpNames: [], certificates: [] };
+      workloads.set(other.name, { ...other, ...rules, ...unused, ...CLOSED });
     }
   }
   const unnamed = services.map(

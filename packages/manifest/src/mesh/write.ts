@@ -22,9 +22,10 @@ function workloadJson(workload: MeshWorkload): JsonObject {
     callsPods: workload.callsPods.map(endpointText),
     applicationCalls: workload.applicationCalls,
     observed: workload.observed.map(endpointText),
-    ingress: workload.ingress.map(({ port, mode, clients }) =>
-      withoutDefaults({ port, mode, clients }),
+    ingress: workload.ingress.map(({ port, mode, clients, http2 }) =>
+      withoutDefaults({ port, mode, clients, http2 }),
     ),
+    certificates: workload.certificates,
     egress: workload.egress.map(endpointText),
     udpIn: workload.udpIn,
     udpOut: workload.udpOut,

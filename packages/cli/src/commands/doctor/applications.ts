@@ -20,6 +20,7 @@ import {
 } from '../../protections/documents.ts';
 import { withStoredInitdata } from '../../workspace/stored.ts';
 import { callFindings, type OpenKey } from './calls.ts';
+import { certificateFindings } from './certificates.ts';
 import type { Finding } from './findings.ts';
 import { installationAt, type Installation } from './installation.ts';
 import { readPods, type LivePods } from './kubernetes.ts';
@@ -153,11 +154,12 @@ export async function diagnoseApplications(
   const attempt = async <Value>(check: string, read: Promise<Value> | undefined) =>
     await read?.catch((error: unknown) => void skipped.push(...skip(check, error)));
   const { openKey } = surroundings;
-  const [live, pending, secrets, calls = []] = await Promise.all([
+  const [live, pending, secrets, calls = [], certificates = []] = await Promise.all([
     attempt('pods', surroundings.readPods?.(namespacesOf(active))),
     attempt('approvals', readPending(client)),
     attempt('secrets', client.listSecrets()),
     attempt('calls', openKey && callFindings(client, deployment, openKey)),
+    attempt('https', certificateFindings(client, active, Date.now())),
   ]);
   const pods = activePods(live?.pods ?? []);
   const ofPods = pods.flatMap(({ initdata }) =>
@@ -197,6 +199,7 @@ export async function diagnoseApplications(
     ...compared,
     ...refusalFindings(others, manifests),
     ...calls,
+    ...certificates,
     ...(secrets === undefined ? [] : secretFindings(secrets, active)),
     ...approvalFindings(changes, active, proposed),
     ...skipped,

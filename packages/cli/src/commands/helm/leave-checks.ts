@@ -60,11 +60,14 @@ function isSecretKey(name: string): boolean {
   return name.split('/').length === 3;
 }
 
-function lostGrants({ workloads }: Part): readonly Weakening[] {
+function lostGrants({ workloads, meshWorkloads }: Part): readonly Weakening[] {
   return [...workloads].flatMap(([name, one]) => [
     ...Object.entries(NOT_PORTABLE)
       .filter(([field]) => [one[field] ?? []].flat().length > 0)
       .map(([, id]) => ({ id, text: `${name} loses access to its ${id.replace('-', ' ')}` })),
+    ...(meshWorkloads.get(name)?.['certificates'] === undefined
+      ? []
+      : [{ id: 'certificates', text: `${name} loses the sidecar that serves HTTPS` }]),
     ...namesIn(one, 'importedSecrets')
       .filter((secret) => !isSecretKey(secret))
       .map((secret) => ({ id: 'imported-secrets', text: `${name} loses the secret ${secret}` })),

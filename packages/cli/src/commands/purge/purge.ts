@@ -1,7 +1,9 @@
 /** `witan purge`. */
-import { itemText } from '@witan/manifest';
+import type { Client } from '@witan/client';
+import { itemText, type UnusedItem } from '@witan/manifest';
 import { reportGiven, type CollectOptions } from '../../approvals/one-by-one.ts';
 import { purgeItems } from '../../approvals/purge.ts';
+import { certificateOf } from '../../certificates/stored.ts';
 import type { CommandContext } from '../../context.ts';
 import type { TrustOptions } from '../../trust/trust.ts';
 import { withClient } from '../cluster/cluster.ts';
@@ -15,7 +17,16 @@ export async function purge(
   await withClient(context, options, async (client) => {
     const { clusterId } = await client.getDeployment();
     const unused = await client.listUnused();
-    const found = unused.filter((item) => patterns.some((one) => matches(one, itemText(item))));
+    const matching = unused.filter((item) => patterns.some((one) => matches(one, itemText(item))));
+    const kept = await certificatesAmong(
+      client,
+      matching.filter((item) => !patterns.includes(itemText(item))),
+    );
+    for (const item of kept)
+      context.printer.note(
+        `Keeping ${itemText(item)}: only its full name matches a certificate.\n`,
+      );
+    const found = matching.filter((item) => !kept.has(item));
     const deleted = options.deleteData === true;
     const open = deleted ? await purgeItems(context, options, client, found) : undefined;
     if (open === 'prepared') return;
@@ -29,6 +40,21 @@ export async function purge(
       items.length === 0 ? 'No unused item matches.\n' : text,
     );
   });
+}
+
+/** A key is unused while its request is with the CA, and may have no other copy (I16). */
+async function certificatesAmong(
+  client: Client,
+  items: readonly UnusedItem[],
+): Promise<ReadonlySet<UnusedItem>> {
+  const { secrets } = await client.listSecrets();
+  const ofCharts = new Set(secrets.filter(({ leftOver }) => leftOver).map(({ name }) => name));
+  return new Set(
+    items.filter(
+      ({ kind, name }) =>
+        kind === 'secret' && certificateOf(name) !== undefined && !ofCharts.has(name),
+    ),
+  );
 }
 
 /** Whether a whole name matches a pattern in which `*` stands for any characters. */

@@ -8,6 +8,7 @@ import {
 import type { SecretVersion } from '@witan/manifest';
 import { secretsChange, type Change } from '../../approvals/change.ts';
 import { collect, reportGiven, sendEach, type CollectOptions } from '../../approvals/one-by-one.ts';
+import { refusePresented } from '../../certificates/stored.ts';
 import { noteClocks } from '../../checks/clocks.ts';
 import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../../context.ts';
 import { Steps } from '../../kubernetes/steps.ts';
@@ -32,7 +33,7 @@ import { pinnedDeployment } from '../../trust/connect.ts';
 export interface SecretChangeOptions extends ClusterOptions, CollectOptions, ValueOptions {}
 
 /** A cluster and its secrets. */
-interface Found extends SecretList {
+export interface Found extends SecretList {
   readonly client: Client;
   readonly deployment: SettledDeployment;
 }
@@ -114,6 +115,7 @@ export async function secretSet(
   await withClient(context, options, async (client) => {
     const found = await find(client);
     const { manifest } = found.deployment;
+    refusePresented(manifest, values);
     const stored = found.secrets.map((secret) => secret.name);
     const warnings = [
       ...brokerValueWarnings(manifest, values),
@@ -170,13 +172,17 @@ function storedVersions(found: Found, names: readonly string[]): readonly Secret
 }
 
 /** Trust on first use is not enough for a value, which cannot be taken back. */
-async function requirePinned(context: CommandContext, options: ClusterOptions): Promise<void> {
+export async function requirePinned(
+  context: CommandContext,
+  options: ClusterOptions,
+): Promise<void> {
   if ((await pinnedDeployment(context, options)) !== undefined) return;
   const message = 'secrets are sent only to a verified cluster; run witan verify first';
   throw new CliError('CLI_NOTHING_TO_TRUST', message);
 }
 
-async function find(client: Client): Promise<Found> {
+/** Reads the active manifest and the list of secrets. */
+export async function find(client: Client): Promise<Found> {
   const deployment = await client.getDeployment();
   if (deployment.kind !== 'settled') {
     throw new CliError('CLI_USAGE', 'the cluster has no manifest yet; run witan set first');
@@ -184,7 +190,8 @@ async function find(client: Client): Promise<Found> {
   return { client, deployment, ...(await client.listSecrets()) };
 }
 
-async function submit(
+/** Collects the approvals of a change, sends it, and prints the result. */
+export async function submit(
   context: CommandContext,
   options: SecretChangeOptions,
   { client, deployment, mark }: Found,

@@ -10,6 +10,7 @@ import { malformed } from '../../peers/wire.ts';
 import { commit } from '../write/commit.ts';
 import { currentView, type ServiceContext } from '../context.ts';
 import { acceptable } from '../refusals.ts';
+import { publicPartsOf } from './public-certificate.ts';
 import { anchorsOf } from './volume-admin.ts';
 
 /** Records in one page. Each takes at most 400 bytes. */
@@ -46,6 +47,11 @@ export function secretService(context: ServiceContext): ServiceRegistration<Peer
         lists.push(field.encode(UNUSED_ITEMS, items.slice(at, at + PURGE_ITEMS_MAX)));
       return { ...anchorsOf(context), lists, total: items.length };
     },
+
+    getPublicCertificate: async ({ name }) => ({
+      ...publicPartsOf(await currentView(context), name),
+      ...anchorsOf(context),
+    }),
 
     changeSecrets: async (request) => {
       const operation = acceptable(() => {

@@ -29,7 +29,9 @@ export function credentialsTag(view: StateView, workload: string): string {
     .map(({ version, value, given }) => given?.value ?? (value === undefined ? 0 : version));
   // During a rollout, a pod's values also depend on the other revisions.
   const revisions = revisionsInUse(view, entry);
-  return digestOf([common, view.epoch, keysOf(view, entry), entry.text, imported, ...revisions]);
+  const presented = manifest.mesh?.workloads.get(workload)?.certificates ?? [];
+  const own = [keysOf(view, entry), entry.text, imported, ...revisions, ...presented];
+  return digestOf([common, view.epoch, ...own]);
 }
 
 /** Whether pods keep their certificates across updates that do not change them. */

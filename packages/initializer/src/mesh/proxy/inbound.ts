@@ -1,10 +1,11 @@
 /** Handles the connections that arrive from the network: tunnels, and declared ingress. */
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import { spkiFingerprint } from '@witan/keys';
+import { POD_CERTIFICATE_PROTOCOL, spkiFingerprint } from '@witan/keys';
 import type { MeshIngress } from '@witan/manifest';
 import { OUTSIDE_CALLER } from '../addresses.ts';
 import { ignore, SocketChannel } from './channel.ts';
+import { readClientHello, RECORD_HEADER_BYTES, recordLength } from './client-hello.ts';
 import type { ProxyContext } from './state.ts';
 import { OUTSIDE, type Denial, type Edge } from './telemetry.ts';
 import { TunnelServer, type Applications } from './tunnel-server.ts';
@@ -26,7 +27,7 @@ export class Inbound {
   readonly #applications: Applications;
   /** These servers never listen. They only run handshakes. */
   readonly #tunnelTls: Server;
-  readonly #ingressTls: Server;
+  readonly #ingressTls = new Map<string, Server>();
   readonly #clientsTls: Server;
   readonly #pending = new Set<Socket>();
   readonly #handshakes = new Map<Socket, (secure: TLSSocket) => void>();
@@ -41,7 +42,6 @@ export class Inbound {
       // `TunnelServer` verifies the certificate before it reads anything.
       rejectUnauthorized: false,
     });
-    this.#ingressTls = this.#tlsServer({});
     // TLS proves that the client has the key. The rest of its certificate is ignored.
     this.#clientsTls = this.#tlsServer({ requestCert: true, rejectUnauthorized: false });
     this.update();
@@ -50,10 +50,9 @@ export class Inbound {
   /** Call after the pod's credentials have changed. */
   update(): void {
     const { tlsOptions } = this.#context.state();
-    const { key, cert } = tlsOptions;
     this.#tunnelTls.setSecureContext(tlsOptions);
     this.#clientsTls.setSecureContext(tlsOptions);
-    this.#ingressTls.setSecureContext({ key, cert, ca: tlsOptions.ca });
+    this.#ingressTls.clear();
     for (const tunnel of this.tunnels) tunnel.verify();
   }
 
@@ -101,12 +100,35 @@ export class Inbound {
       this.#pending.delete(socket);
       return await this.#relayOutside(socket, { port, mode }, '');
     }
-    const secure = await this.#handshake(
-      mode === 'tls' ? this.#ingressTls : this.#clientsTls,
-      socket,
-    );
+    const server =
+      mode === 'tls'
+        ? this.#ingressServer(await peekRecord(socket, first), port)
+        : this.#clientsTls;
+    if (socket.destroyed) return;
+    const secure = await this.#handshake(server, socket);
     this.#pending.delete(socket);
     if (secure !== undefined) await this.#relayOutside(secure, { port, mode }, clientKeyOf(secure));
+  }
+
+  /** A client gets a public certificate only if it asks for one of its names. */
+  #ingressServer(record: Buffer, port: number): Server {
+    const { rules, publicPairs, tlsOptions } = this.#context.state();
+    const { serverName, firstProtocol } = readClientHello(record);
+    const isPublic = firstProtocol !== POD_CERTIFICATE_PROTOCOL;
+    const pair = publicPairs.find(
+      ({ leaf }) =>
+        isPublic &&
+        serverName !== '' &&
+        leaf.checkHost(serverName, { subject: 'never' }) !== undefined,
+    );
+    const hasHttp2 = isPublic && rules.hasHttp2(port);
+    const id = `${pair?.name ?? ''} ${hasHttp2}`;
+    const { key, cert } = pair ?? tlsOptions;
+    const protocols = hasHttp2 && { ALPNProtocols: ['h2', 'http/1.1', 'http/1.0'] };
+    const server =
+      this.#ingressTls.get(id) ?? this.#tlsServer({ key, cert, ca: tlsOptions.ca, ...protocols });
+    this.#ingressTls.set(id, server);
+    return server;
   }
 
   async #relayOutside(outside: Socket, { port, mode }: MeshIngress, key: string): Promise<void> {
@@ -168,17 +190,35 @@ function clientKeyOf(secure: TLSSocket): string {
   return key === undefined ? '' : spkiFingerprint(key.export({ type: 'spki', format: 'der' }));
 }
 
-/** The first bytes of a connection, which stay in its buffer. Undefined if there are none. */
-function peek(socket: Socket, timeoutMs: number): Promise<Buffer | undefined> {
+/** The first TLS record, or nothing. One with a post-quantum key share spans several packets. */
+async function peekRecord(socket: Socket, first: Buffer | undefined): Promise<Buffer> {
+  let bytes = first?.[0] === TLS_HANDSHAKE_RECORD ? first : undefined;
+  for (const lengthOf of [() => RECORD_HEADER_BYTES, recordLength]) {
+    if (bytes !== undefined && bytes.length < lengthOf(bytes))
+      bytes = await peek(socket, HANDSHAKE_TIMEOUT_MS, lengthOf(bytes));
+  }
+  return bytes ?? Buffer.alloc(0);
+}
+
+/**
+ * The first bytes of a connection, which stay in its buffer. Undefined if there are none.
+ *
+ * @param length how many to wait for; default: any
+ */
+function peek(socket: Socket, timeoutMs: number, length?: number): Promise<Buffer | undefined> {
   return new Promise((resolve) => {
-    const settle = (): void => {
+    const settle = (isLast: boolean): void => {
+      const first = (socket.read(length) as Buffer | null) ?? undefined;
+      if (first === undefined && !isLast) return;
       clearTimeout(timer);
-      socket.off('readable', settle).off('close', settle);
-      const first = (socket.read() as Buffer | null) ?? undefined;
+      socket.off('readable', onReadable).off('close', giveUp);
       if (first !== undefined) socket.unshift(first);
       resolve(first);
     };
-    const timer = setTimeout(settle, timeoutMs);
-    socket.on('readable', settle).on('close', settle);
+    const onReadable = (): void => settle(length === undefined);
+    const giveUp = (): void => settle(true);
+    const timer = setTimeout(giveUp, timeoutMs);
+    socket.on('readable', onReadable).on('close', giveUp);
+    if (length !== undefined) onReadable();
   });
 }

@@ -120,6 +120,11 @@ export class Rules {
     return this.#view.ingress.find((one) => one.port === port)?.mode;
   }
 
+  /** Whether the program behind a `tls` port accepts HTTP/2. */
+  hasHttp2(port: number): boolean {
+    return this.#view.ingress.some((one) => one.port === port && one.http2);
+  }
+
   /** Whether the key with this fingerprint may connect to a port for named clients. */
   isClient(port: number, fingerprint: string): boolean {
     return this.#view.ingress.some(

@@ -1,7 +1,8 @@
 /** Everything that the proxy derives from the pod's current credentials. */
-import { constants } from 'node:crypto';
+import { constants, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { pemBlocks, PeerVerifier } from '@witan/keys';
+import type { PublicPair } from '../../shared/files/public-certificates.ts';
 import type { PodCredentials } from '../../shared/live-credentials.ts';
 import type { Rules } from './rules.ts';
 import type { Relays } from './relays.ts';
@@ -13,6 +14,8 @@ export interface State {
   readonly verifier: PeerVerifier;
   /** For servers. */
   readonly tlsOptions: SecureContextOptions;
+  /** For `tls` ports, in order of preference. */
+  readonly publicPairs: readonly (PublicPair & { readonly leaf: X509Certificate })[];
   /** For clients. */
   readonly tlsContext: SecureContext;
   /** The pod's certificate and mesh CA, as sent inside tunnels. */
@@ -29,7 +32,7 @@ export interface ProxyContext {
 }
 
 export function stateOf(credentials: PodCredentials, rules: Rules): State {
-  const { keyPem, chainPem, rootsPem } = credentials;
+  const { keyPem, chainPem, rootsPem, publicPairs = [] } = credentials;
   const tlsOptions: SecureContextOptions = {
     key: keyPem,
     cert: chainPem,
@@ -44,6 +47,7 @@ export function stateOf(credentials: PodCredentials, rules: Rules): State {
     rules,
     verifier: new PeerVerifier(credentials),
     tlsOptions,
+    publicPairs: publicPairs.map((pair) => ({ ...pair, leaf: new X509Certificate(pair.cert) })),
     tlsContext: createSecureContext(tlsOptions),
     chainHeader: chain.map((der) => der.toString('base64')).join(' '),
   };

@@ -1,10 +1,11 @@
 /** Grants a workload its derived and imported secrets. */
 import { createHash } from 'node:crypto';
 import { isObject } from '@witan/core';
-import { isLabel } from '@witan/manifest';
+import { certificateSecrets, isLabel } from '@witan/manifest';
 import { annotation, readNames } from '../../annotations.ts';
 import { invalid } from '../../fields.ts';
 import type { Injector } from '../injector.ts';
+import { MESH } from '../mesh.ts';
 import { importedFiles, type PinnedContents } from '../volumes/pinned-contents.ts';
 
 /** The names of a workload's secrets. */
@@ -12,7 +13,7 @@ export interface SecretsSummary {
   readonly secrets: readonly string[];
   /** The derived secrets that are passwords. */
   readonly textSecrets: readonly string[];
-  /** From the annotation, and the keys of the held Secrets that it mounts. */
+  /** From the annotation, the held Secrets that it mounts, and its public certificates. */
   readonly importedSecrets: readonly string[];
 }
 
@@ -42,7 +43,12 @@ export const secrets: Injector<SecretsSummary> = {
     measured['heldValues'] = createHash('sha256').update(JSON.stringify(ids)).digest('hex');
   },
   summarize({ requested, measured }) {
-    const importedSecrets = [...(requested(IMPORTED) ?? []), ...heldNames(measured.contents)];
+    const { certificates = [] } = requested(MESH) ?? {};
+    const keys = new Set([
+      ...heldNames(measured.contents),
+      ...certificates.flatMap(({ value }) => certificateSecrets(value)),
+    ]);
+    const importedSecrets = [...(requested(IMPORTED) ?? []), ...keys];
     return { secrets: [], textSecrets: [], ...requested(DERIVED), importedSecrets };
   },
   manifestFields({ secrets: names, textSecrets, importedSecrets }, former) {

@@ -2,7 +2,8 @@
 // @generated from file witan/user/v1/secrets.proto (package witan.user.v1, syntax proto3)
 /* eslint-disable */
 
-// Imported secrets, as owners manage them. No response contains a value, its hash or its size.
+// Imported secrets, as owners manage them. No response contains a value, its hash or its size,
+// except for the public parts of a certificate.
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
@@ -212,6 +213,74 @@ export declare type ListUnusedResponse = Message<"witan.user.v1.ListUnusedRespon
 export declare const ListUnusedResponseSchema: GenMessage<ListUnusedResponse>;
 
 /**
+ * Selects the secrets NAMESPACE/NAME/tls.key and NAMESPACE/NAME/tls.crt.
+ *
+ * @generated from message witan.user.v1.GetPublicCertificateRequest
+ */
+export declare type GetPublicCertificateRequest = Message<"witan.user.v1.GetPublicCertificateRequest"> & {
+  /**
+   * NAMESPACE/NAME.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+};
+
+/**
+ * Describes the message witan.user.v1.GetPublicCertificateRequest.
+ * Use `create(GetPublicCertificateRequestSchema)` to create a new message.
+ */
+export declare const GetPublicCertificateRequestSchema: GenMessage<GetPublicCertificateRequest>;
+
+/**
+ * A part is empty if its secret is missing or unreadable.
+ *
+ * @generated from message witan.user.v1.GetPublicCertificateResponse
+ */
+export declare type GetPublicCertificateResponse = Message<"witan.user.v1.GetPublicCertificateResponse"> & {
+  /**
+   * Cluster ID, 32 bytes.
+   *
+   * @generated from field: bytes cluster_id = 1;
+   */
+  clusterId: Uint8Array;
+
+  /**
+   * Public key of the history, DER SubjectPublicKeyInfo.
+   *
+   * @generated from field: bytes history_public_key = 2;
+   */
+  historyPublicKey: Uint8Array;
+
+  /**
+   * The state that this response describes.
+   *
+   * @generated from field: witan.common.v1.SignedHighWaterMark high_water_mark = 3;
+   */
+  highWaterMark?: SignedHighWaterMark | undefined;
+
+  /**
+   * SHA-256 of the key's DER SubjectPublicKeyInfo.
+   *
+   * @generated from field: bytes key_fingerprint = 4;
+   */
+  keyFingerprint: Uint8Array;
+
+  /**
+   * The first certificate of the chain, DER. Empty unless a workload presents it to the public.
+   *
+   * @generated from field: bytes leaf = 5;
+   */
+  leaf: Uint8Array;
+};
+
+/**
+ * Describes the message witan.user.v1.GetPublicCertificateResponse.
+ * Use `create(GetPublicCertificateResponseSchema)` to create a new message.
+ */
+export declare const GetPublicCertificateResponseSchema: GenMessage<GetPublicCertificateResponse>;
+
+/**
  * A change of secrets with its confidential part.
  *
  * @generated from message witan.user.v1.SecretUpdate
@@ -345,6 +414,16 @@ export declare const SecretService: GenService<{
     methodKind: "unary";
     input: typeof ListUnusedRequestSchema;
     output: typeof ListUnusedResponseSchema;
+  },
+  /**
+   * Returns the public parts of a certificate from an outside CA.
+   *
+   * @generated from rpc witan.user.v1.SecretService.GetPublicCertificate
+   */
+  getPublicCertificate: {
+    methodKind: "unary";
+    input: typeof GetPublicCertificateRequestSchema;
+    output: typeof GetPublicCertificateResponseSchema;
   },
   /**
    * Sets or deletes secrets.

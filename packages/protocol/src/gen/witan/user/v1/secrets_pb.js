@@ -2,7 +2,8 @@
 // @generated from file witan/user/v1/secrets.proto (package witan.user.v1, syntax proto3)
 /* eslint-disable */
 
-// Imported secrets, as owners manage them. No response contains a value, its hash or its size.
+// Imported secrets, as owners manage them. No response contains a value, its hash or its size,
+// except for the public parts of a certificate.
 
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_witan_common_v1_common } from "../../common/v1/common_pb.js";
@@ -11,7 +12,7 @@ import { file_witan_common_v1_common } from "../../common/v1/common_pb.js";
  * Describes the file witan/user/v1/secrets.proto.
  */
 export const file_witan_user_v1_secrets = /*@__PURE__*/
-  fileDesc("Cht3aXRhbi91c2VyL3YxL3NlY3JldHMucHJvdG8SDXdpdGFuLnVzZXIudjEiIgoSTGlzdFNlY3JldHNSZXF1ZXN0EgwKBHNraXAYASABKA0i4AIKE0xpc3RTZWNyZXRzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoDBIaChJoaXN0b3J5X3B1YmxpY19rZXkYAiABKAwSPQoPaGlnaF93YXRlcl9tYXJrGAMgASgLMiQud2l0YW4uY29tbW9uLnYxLlNpZ25lZEhpZ2hXYXRlck1hcmsSOgoHc2VjcmV0cxgEIAMoCzIpLndpdGFuLnVzZXIudjEuTGlzdFNlY3JldHNSZXNwb25zZS5TZWNyZXQSEAoIaGFzX21vcmUYBSABKAgSGQoRZm9yZ290dGVuX3ZlcnNpb24YBiABKAQacQoGU2VjcmV0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIPCgdkZWxldGVkGAMgASgIEg8KB3RpbWVfbXMYBCABKAQSEwoLYXBwbGljYXRpb24YBSABKAkSEQoJbGVmdF9vdmVyGAYgASgIIiEKEUxpc3RVbnVzZWRSZXF1ZXN0EgwKBHNraXAYASABKA0ioQEKEkxpc3RVbnVzZWRSZXNwb25zZRISCgpjbHVzdGVyX2lkGAEgASgMEhoKEmhpc3RvcnlfcHVibGljX2tleRgCIAEoDBI9Cg9oaWdoX3dhdGVyX21hcmsYAyABKAsyJC53aXRhbi5jb21tb24udjEuU2lnbmVkSGlnaFdhdGVyTWFyaxINCgVsaXN0cxgEIAMoDBINCgV0b3RhbBgFIAEoDSI8CgxTZWNyZXRVcGRhdGUSDgoGY2hhbmdlGAEgASgJEgwKBHNhbHQYAiABKAwSDgoGdmFsdWVzGAMgAygMIqMBChRDaGFuZ2VTZWNyZXRzUmVxdWVzdBITCgtyZXF1ZXN0X2tleRgBIAEoDBIbChNwcmV2aW91c190cmFuc2l0aW9uGAIgASgMEisKBnVwZGF0ZRgDIAEoCzIbLndpdGFuLnVzZXIudjEuU2VjcmV0VXBkYXRlEiwKCWFwcHJvdmFscxgEIAMoCzIZLndpdGFuLmNvbW1vbi52MS5BcHByb3ZhbCKGAQoVQ2hhbmdlU2VjcmV0c1Jlc3BvbnNlEhIKCmNsdXN0ZXJfaWQYASABKAwSGgoSaGlzdG9yeV9wdWJsaWNfa2V5GAIgASgMEj0KD2hpZ2hfd2F0ZXJfbWFyaxgDIAEoCzIkLndpdGFuLmNvbW1vbi52MS5TaWduZWRIaWdoV2F0ZXJNYXJrMpQCCg1TZWNyZXRTZXJ2aWNlElQKC0xpc3RTZWNyZXRzEiEud2l0YW4udXNlci52MS5MaXN0U2VjcmV0c1JlcXVlc3QaIi53aXRhbi51c2VyLnYxLkxpc3RTZWNyZXRzUmVzcG9uc2USUQoKTGlzdFVudXNlZBIgLndpdGFuLnVzZXIudjEuTGlzdFVudXNlZFJlcXVlc3QaIS53aXRhbi51c2VyLnYxLkxpc3RVbnVzZWRSZXNwb25zZRJaCg1DaGFuZ2VTZWNyZXRzEiMud2l0YW4udXNlci52MS5DaGFuZ2VTZWNyZXRzUmVxdWVzdBokLndpdGFuLnVzZXIudjEuQ2hhbmdlU2VjcmV0c1Jlc3BvbnNlYgZwcm90bzM", [file_witan_common_v1_common]);
+  fileDesc("Cht3aXRhbi91c2VyL3YxL3NlY3JldHMucHJvdG8SDXdpdGFuLnVzZXIudjEiIgoSTGlzdFNlY3JldHNSZXF1ZXN0EgwKBHNraXAYASABKA0i4AIKE0xpc3RTZWNyZXRzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoDBIaChJoaXN0b3J5X3B1YmxpY19rZXkYAiABKAwSPQoPaGlnaF93YXRlcl9tYXJrGAMgASgLMiQud2l0YW4uY29tbW9uLnYxLlNpZ25lZEhpZ2hXYXRlck1hcmsSOgoHc2VjcmV0cxgEIAMoCzIpLndpdGFuLnVzZXIudjEuTGlzdFNlY3JldHNSZXNwb25zZS5TZWNyZXQSEAoIaGFzX21vcmUYBSABKAgSGQoRZm9yZ290dGVuX3ZlcnNpb24YBiABKAQacQoGU2VjcmV0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIPCgdkZWxldGVkGAMgASgIEg8KB3RpbWVfbXMYBCABKAQSEwoLYXBwbGljYXRpb24YBSABKAkSEQoJbGVmdF9vdmVyGAYgASgIIiEKEUxpc3RVbnVzZWRSZXF1ZXN0EgwKBHNraXAYASABKA0ioQEKEkxpc3RVbnVzZWRSZXNwb25zZRISCgpjbHVzdGVyX2lkGAEgASgMEhoKEmhpc3RvcnlfcHVibGljX2tleRgCIAEoDBI9Cg9oaWdoX3dhdGVyX21hcmsYAyABKAsyJC53aXRhbi5jb21tb24udjEuU2lnbmVkSGlnaFdhdGVyTWFyaxINCgVsaXN0cxgEIAMoDBINCgV0b3RhbBgFIAEoDSIrChtHZXRQdWJsaWNDZXJ0aWZpY2F0ZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSK0AQocR2V0UHVibGljQ2VydGlmaWNhdGVSZXNwb25zZRISCgpjbHVzdGVyX2lkGAEgASgMEhoKEmhpc3RvcnlfcHVibGljX2tleRgCIAEoDBI9Cg9oaWdoX3dhdGVyX21hcmsYAyABKAsyJC53aXRhbi5jb21tb24udjEuU2lnbmVkSGlnaFdhdGVyTWFyaxIXCg9rZXlfZmluZ2VycHJpbnQYBCABKAwSDAoEbGVhZhgFIAEoDCI8CgxTZWNyZXRVcGRhdGUSDgoGY2hhbmdlGAEgASgJEgwKBHNhbHQYAiABKAwSDgoGdmFsdWVzGAMgAygMIqMBChRDaGFuZ2VTZWNyZXRzUmVxdWVzdBITCgtyZXF1ZXN0X2tleRgBIAEoDBIbChNwcmV2aW91c190cmFuc2l0aW9uGAIgASgMEisKBnVwZGF0ZRgDIAEoCzIbLndpdGFuLnVzZXIudjEuU2VjcmV0VXBkYXRlEiwKCWFwcHJvdmFscxgEIAMoCzIZLndpdGFuLmNvbW1vbi52MS5BcHByb3ZhbCKGAQoVQ2hhbmdlU2VjcmV0c1Jlc3BvbnNlEhIKCmNsdXN0ZXJfaWQYASABKAwSGgoSaGlzdG9yeV9wdWJsaWNfa2V5GAIgASgMEj0KD2hpZ2hfd2F0ZXJfbWFyaxgDIAEoCzIkLndpdGFuLmNvbW1vbi52MS5TaWduZWRIaWdoV2F0ZXJNYXJrMoUDCg1TZWNyZXRTZXJ2aWNlElQKC0xpc3RTZWNyZXRzEiEud2l0YW4udXNlci52MS5MaXN0U2VjcmV0c1JlcXVlc3QaIi53aXRhbi51c2VyLnYxLkxpc3RTZWNyZXRzUmVzcG9uc2USUQoKTGlzdFVudXNlZBIgLndpdGFuLnVzZXIudjEuTGlzdFVudXNlZFJlcXVlc3QaIS53aXRhbi51c2VyLnYxLkxpc3RVbnVzZWRSZXNwb25zZRJvChRHZXRQdWJsaWNDZXJ0aWZpY2F0ZRIqLndpdGFuLnVzZXIudjEuR2V0UHVibGljQ2VydGlmaWNhdGVSZXF1ZXN0Gisud2l0YW4udXNlci52MS5HZXRQdWJsaWNDZXJ0aWZpY2F0ZVJlc3BvbnNlEloKDUNoYW5nZVNlY3JldHMSIy53aXRhbi51c2VyLnYxLkNoYW5nZVNlY3JldHNSZXF1ZXN0GiQud2l0YW4udXNlci52MS5DaGFuZ2VTZWNyZXRzUmVzcG9uc2ViBnByb3RvMw", [file_witan_common_v1_common]);
 
 /**
  * Describes the message witan.user.v1.ListSecretsRequest.
@@ -49,25 +50,39 @@ export const ListUnusedResponseSchema = /*@__PURE__*/
   messageDesc(file_witan_user_v1_secrets, 3);
 
 /**
+ * Describes the message witan.user.v1.GetPublicCertificateRequest.
+ * Use `create(GetPublicCertificateRequestSchema)` to create a new message.
+ */
+export const GetPublicCertificateRequestSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_secrets, 4);
+
+/**
+ * Describes the message witan.user.v1.GetPublicCertificateResponse.
+ * Use `create(GetPublicCertificateResponseSchema)` to create a new message.
+ */
+export const GetPublicCertificateResponseSchema = /*@__PURE__*/
+  messageDesc(file_witan_user_v1_secrets, 5);
+
+/**
  * Describes the message witan.user.v1.SecretUpdate.
  * Use `create(SecretUpdateSchema)` to create a new message.
  */
 export const SecretUpdateSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_secrets, 4);
+  messageDesc(file_witan_user_v1_secrets, 6);
 
 /**
  * Describes the message witan.user.v1.ChangeSecretsRequest.
  * Use `create(ChangeSecretsRequestSchema)` to create a new message.
  */
 export const ChangeSecretsRequestSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_secrets, 5);
+  messageDesc(file_witan_user_v1_secrets, 7);
 
 /**
  * Describes the message witan.user.v1.ChangeSecretsResponse.
  * Use `create(ChangeSecretsResponseSchema)` to create a new message.
  */
 export const ChangeSecretsResponseSchema = /*@__PURE__*/
-  messageDesc(file_witan_user_v1_secrets, 6);
+  messageDesc(file_witan_user_v1_secrets, 8);
 
 /**
  * For owners, over a channel on which the Coordinator is attested.
