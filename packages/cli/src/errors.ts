@@ -203,6 +203,8 @@ const REFUSED_ERRORS = {
     'the key file names another cluster; check the endpoint, or create a separate key for this cluster with witan owner create',
   CLI_REFERENCE_VALUES_UNAPPROVED:
     'too few owners have signed the published reference values; get the file from the owner who installed the cluster, review it, and pass --reference-values',
+  CLI_CLUSTER_FILE_OUTDATED:
+    'the Coordinators are not those of the cluster file; if they were upgraded, ask an owner for a new file from witan context export',
   CLI_CLUSTER_NOT_OWNED:
     'the active manifest does not go back to a retained one that your key approved; get the active manifest from another owner, run witan verify --manifest FILE first, and in a pipeline keep the configuration directory between runs',
   CLI_HELM_REVISION_UNSIGNED:

@@ -62,7 +62,7 @@ export type {
 export type { ReplicaPhase } from './connection/why-not-served.ts';
 export { fileFloorStore } from './store/file-store.ts';
 export { configDirectory } from './owner/config-directory.ts';
-export { decodeRecord } from './store/record.ts';
+export { decodeRecord, encodeRecord } from './store/record.ts';
 export type { FloorStore, PinnedDeployment } from './store/store.ts';
 export { memoryFloorStore } from './store/memory-store.ts';
 export type { FollowedLog } from './verify/follow-log.ts';

@@ -102,7 +102,9 @@ export function withNamedApplications(
   }
   const [before, given] = [contentsOf(active), contentsOf(next)];
   const keyBroker = next.keyBroker ?? active.keyBroker;
-  const settings = { ...given.settings, ...(keyBroker && { keyBroker }) };
+  const { deployers = before.settings['deployers'] } = given.settings;
+  const grants = deployers !== undefined && { deployers };
+  const settings = { ...given.settings, ...(keyBroker && { keyBroker }), ...grants };
   const meshSettings = { ...before.meshSettings, ...given.meshSettings };
   const { applications } = before;
   return replace(active, undefined, { ...given, settings, meshSettings, applications }, options);

@@ -29,6 +29,7 @@ import {
 } from './parts.ts';
 import { contentsOf, partOf, revisionOf, type ManifestBytes, type WorkloadJson } from './parts.ts';
 import { removalsOf } from '../checks/removals.ts';
+import { refuseOtherGrants } from './grants.ts';
 
 /** A cluster, and the command that is about to change it. */
 export interface Target<State extends Deployment = Deployment> {
@@ -171,7 +172,10 @@ async function planWhole(
 ): Promise<Plan> {
   const active = target.deployment.manifest;
   const manifest = withNamedApplications(active, next);
-  if (target.options.previous === undefined) await refuseReverting(target, manifest);
+  if (target.options.previous === undefined) {
+    refuseOtherGrants(active, manifest, target.deployment.transitionHash);
+    await refuseReverting(target, manifest);
+  }
   const names = applicationsOf(active).join(', ');
   const kept = `The file names no application, so these stay: ${names}.`;
   const plan = await proposedPlan(target, manifest);

@@ -7,6 +7,7 @@ import type { Documents } from '../protections/documents.ts';
 import { reviewOfUpdate, type Review } from '../protections/review.ts';
 import { describeDowngrade, loosenedBy } from '../protections/downgrades.ts';
 import { applicationsOf, changedApplications, contentsOf } from './parts.ts';
+import { withDeployers } from '../protections/deployers.ts';
 
 /** The list of protections for the next manifest of a cluster. */
 export function reviewOfChange(
@@ -17,7 +18,7 @@ export function reviewOfChange(
 ): Review {
   const active = deployment.kind === 'settled' ? deployment.manifest : undefined;
   const review = reviewOfChanged(active, next, documents, application);
-  return inCluster(review, deployment, next, documents);
+  return inCluster(withDeployers(review, active, next, application), deployment, next, documents);
 }
 
 /**
@@ -35,6 +36,9 @@ export function reviewOfChanged(
   if (before === undefined || named.length === 0 || changesSettings(before, after))
     return reviewOfUpdate(before, after, documents);
   const changed = new Set(changedApplications(before, after));
+  for (const name of [...before.deployers.keys(), ...after.deployers.keys()])
+    if (!isDeepStrictEqual(before.deployers.get(name), after.deployers.get(name)))
+      changed.add(name);
   if (application !== undefined) changed.add(application);
   if (changed.size === 0) return reviewOfUpdate(before, after, documents);
   const only = ({ workloads }: ValidatedManifest): ReadonlyMap<string, Workload> =>
@@ -50,6 +54,7 @@ export function reviewOfChanged(
 function changesSettings(before: ValidatedManifest, after: ValidatedManifest): boolean {
   const [from, to] = [before, after].map((one) => ({
     ...contentsOf(one).settings,
+    deployers: undefined,
     keyBroker: before.keyBroker && one.keyBroker,
   }));
   return !isDeepStrictEqual(from, to);

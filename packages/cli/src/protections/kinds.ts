@@ -165,6 +165,7 @@ const ROWS: Readonly<Record<Severity, readonly Row[]>> = {
   minor: MINOR,
   ok: [
     ['grants', 'granted secrets', ''],
+    ['deployers', 'deploy keys', ''],
     ['acpi', 'no ACPI code', ''],
     ['default-policy', 'closed guest', ''],
     ['replicas', 'attested replicas', ''],

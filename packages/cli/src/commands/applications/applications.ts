@@ -19,7 +19,9 @@ export async function list(context: CommandContext, options: TrustOptions): Prom
     const part = partOf(manifest, name);
     const { workloads, services } = part;
     const rollingOut = rollingOutIn(part);
-    return { name, workloads: [...workloads.keys()], services: [...services.keys()], rollingOut };
+    const deployers = manifest.deployers.get(name)?.keys.map((key) => key.name);
+    const names = { workloads: [...workloads.keys()], services: [...services.keys()] };
+    return { name, ...names, rollingOut, ...(deployers && { deployers }) };
   });
   const unnamed = [...partOf(manifest, undefined).workloads.keys()];
   const rows = applications.map(({ name, workloads, services, rollingOut }) => [
@@ -28,11 +30,16 @@ export async function list(context: CommandContext, options: TrustOptions): Prom
     rollingOut.length === 0 ? 'retired' : 'accepted',
     workloads.join(', '),
   ]);
+  const grants = [...manifest.deployers].map(([name, { keys, threshold, paused }]) => {
+    const names = keys.map((key) => key.name).join(', ');
+    return `Deployers of ${name}: ${threshold} of ${names}${paused ? ' (paused)' : ''}\n`;
+  });
   const head = ['APPLICATION', 'SERVICES', 'OLD PODS', 'WORKLOADS'];
   context.printer.result<'ApplicationList'>(
     { ok: true, simulated, clusterId, generation: mark.generation, applications, unnamed },
     (simulated ? SIMULATED_WARNING : '') +
       (rows.length === 0 ? 'No applications.\n' : table([head, ...rows])) +
+      grants.join('') +
       (unnamed.length === 0 ? '' : `Workloads of no application: ${unnamed.join(', ')}\n`),
   );
 }

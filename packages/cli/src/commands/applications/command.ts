@@ -12,7 +12,7 @@ const CHANGE: Flags = {
 };
 
 export const APPLICATIONS_COMMANDS: readonly Definition[] = [
-  group('application', 'list and remove applications, and retire their old pods'),
+  group('application', 'manage applications, their old pods and their deploy keys'),
   command('application list', {
     description: 'list the applications in the active manifest',
     flags: { ...MANIFEST, ...CLUSTER },
@@ -45,6 +45,43 @@ export const APPLICATIONS_COMMANDS: readonly Definition[] = [
     example: 'witan application retire shop --owner-key alice.key.pem',
     exitCodes: UPDATE_CODES,
     run: async (...args) => (await import('./applications.ts')).retire(...args),
+  }),
+  command('application grant <application>', {
+    description: 'let deploy keys release an application without the owners',
+    flags: {
+      '--key <file>': repeatable('public key to add; ci.pub.pem gets the name ci'),
+      '--threshold <n>': 'number of deploy keys that must sign (default: as before, or 1)',
+      '--out <file>': 'also write the cluster file for witan context import',
+      ...CHANGE,
+    },
+    example: 'witan application grant shop --key ci.pub.pem --out witan-cluster.json',
+    exitCodes: UPDATE_CODES,
+    run: async (...args) => (await import('./deployers.ts')).grant(...args),
+  }),
+  command('application revoke <application> [name...]', {
+    description: 'remove deploy keys, and list the pods and secrets that they could reach',
+    flags: {
+      '--all': 'remove all deploy keys of the application',
+      '--threshold <n>': 'number of the remaining keys that must sign (default: as before)',
+      ...CHANGE,
+    },
+    example: 'witan application revoke shop ci',
+    exitCodes: UPDATE_CODES,
+    run: async (...args) => (await import('./deployers.ts')).revoke(...args),
+  }),
+  command('application pause [application]', {
+    description: 'suspend the deploy keys of one application, or of all',
+    flags: CHANGE,
+    example: 'witan application pause shop',
+    exitCodes: UPDATE_CODES,
+    run: async (...args) => (await import('./deployers.ts')).setPaused(true, ...args),
+  }),
+  command('application resume [application]', {
+    description: 'accept the paused deploy keys of one application, or of all, again',
+    flags: CHANGE,
+    example: 'witan application resume shop',
+    exitCodes: UPDATE_CODES,
+    run: async (...args) => (await import('./deployers.ts')).setPaused(false, ...args),
   }),
   command('rollback <application>', {
     description: 'return an application to an earlier generation, as a new approved change',

@@ -15,6 +15,7 @@ import { unknownName } from '../../unknown-name.ts';
 import { numberOf } from './receipt.ts';
 import { secretsOf } from '../rotate/rotate.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
+import { signersOf } from '../../output/owner-names.ts';
 
 /** The range of the log to query. */
 export interface AuditOptions extends TrustOptions {
@@ -102,7 +103,7 @@ async function approvalsOfHistory(client: Client, generation: number) {
 /** Names from the active manifest; owners of earlier manifests have only a fingerprint. */
 async function ownerNames(client: Client): Promise<ReadonlyMap<string, string>> {
   const deployment = await client.getDeployment();
-  const owners = deployment.kind === 'settled' ? deployment.manifest.owners : [];
+  const owners = deployment.kind === 'settled' ? signersOf(deployment.manifest) : [];
   return new Map(owners.map(({ fingerprint, name }) => [fingerprint, name]));
 }
 

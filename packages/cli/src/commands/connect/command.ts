@@ -10,7 +10,7 @@ export const CONNECT_COMMANDS: readonly Definition[] = [
       '--manifest <file>': repeatable(
         'application file or manifest with a version that you accept',
       ),
-      '--follow-owners': 'accept and print every change that the owners approve',
+      '--follow-owners': 'accept and print every change that owners or deployers approve',
       ...ALLOW_SHARED,
       '--key <file>': 'private key for a PORT/clients ingress (default: the key of the context)',
       '--via <address>': 'HOST:PORT, or kubernetes:HOST:PORT in the cluster (default: its Service)',

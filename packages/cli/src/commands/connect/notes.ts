@@ -7,6 +7,7 @@ import {
   type MeshEndpoint,
   type ValidatedManifest,
 } from '@witan/manifest';
+import { deployerNotes } from '../../protections/deployers.ts';
 
 /** The other places that the user's data can reach by the manifest's rules. */
 export function caveatsOf(
@@ -39,5 +40,8 @@ export function caveatsOf(
     ['The application may call others, which are not compared', [...new Set(calls)]],
     ['These workloads call it or share with it, and are not compared', [...others]],
   ] as const;
-  return lists.flatMap(([text, list]) => (list.length > 0 ? `${text}: ${list.join(', ')}.` : []));
+  return [
+    ...lists.flatMap(([text, list]) => (list.length > 0 ? `${text}: ${list.join(', ')}.` : [])),
+    ...deployerNotes(manifest, own?.application),
+  ];
 }

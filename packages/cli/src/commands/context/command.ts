@@ -1,6 +1,7 @@
 /** Defines `witan context`. */
-import { command, group, repeatable, type Definition } from '../define.ts';
-import { CONFIG_DIR } from '../flags.ts';
+import { VERIFY_CODES } from '../../exit-codes.ts';
+import { command, group, repeatable, required, type Definition } from '../define.ts';
+import { CLUSTER, CONFIG_DIR } from '../flags.ts';
 
 export const CONTEXT_COMMANDS: readonly Definition[] = [
   group('context', 'manage contexts, which are named clusters'),
@@ -28,6 +29,26 @@ export const CONTEXT_COMMANDS: readonly Definition[] = [
     },
     example: 'witan context set shop --endpoint kubernetes:shop',
     run: async (...args) => (await import('./context.ts')).contextSet(...args),
+  }),
+  command('context export', {
+    description: 'write the public file from which another machine trusts the cluster',
+    flags: { '--out <file>': required('cluster file to write'), ...CLUSTER },
+    example: 'witan context export --out witan-cluster.json',
+    exitCodes: VERIFY_CODES,
+    run: async (...args) => (await import('./transfer.ts')).contextExport(...args),
+  }),
+  command('context import <file>', {
+    description: 'attest and pin the cluster of a cluster file, and make it the current context',
+    flags: {
+      '--endpoint <host:port>': repeatable(
+        'Coordinator, or kubernetes:NAMESPACE (default: as in the file)',
+      ),
+      ...CONFIG_DIR,
+      '--timeout <seconds>': { help: 'timeout in seconds', default: '30' },
+    },
+    example: 'witan context import witan-cluster.json',
+    exitCodes: VERIFY_CODES,
+    run: async (...args) => (await import('./transfer.ts')).contextImport(...args),
   }),
   command('context remove <name>', {
     description: 'remove a context; the cluster is not affected',

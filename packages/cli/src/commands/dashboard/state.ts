@@ -16,7 +16,7 @@ import { NO_SURROUNDINGS, type Surroundings } from '../doctor/applications.ts';
 import { diagnose, type Diagnosis } from '../doctor/diagnosis.ts';
 import { skippedIn } from '../doctor/findings.ts';
 import { readyPodsOf } from '../doctor/workloads.ts';
-import { namesIn } from '../../output/owner-names.ts';
+import { namesIn, signersOf } from '../../output/owner-names.ts';
 import { inCluster } from '../../protections/cluster-items.ts';
 import { callsOf, exceptionsOf, graphOf } from '../../protections/mesh.ts';
 import { reviewOf } from '../../protections/review.ts';
@@ -155,7 +155,7 @@ async function confirmedPart(
       client.getCertificates().catch(unknownThere),
       client.listSecrets().catch(unknownThere),
     ]);
-  const nameOf = namesIn(manifest.owners);
+  const nameOf = namesIn(signersOf(manifest));
   return {
     facts: {
       generation: String(mark.generation),

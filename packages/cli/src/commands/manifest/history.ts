@@ -3,11 +3,13 @@
  * full recovery (I7).
  */
 import { recoveriesOf, type Client } from '@witan/client';
+import { scopeOf, type Transition } from '@witan/manifest';
 import { generationsOf, openHistory } from '../../applications/history.ts';
 import type { CommandContext } from '../../context.ts';
 import { SIMULATED_WARNING, table } from '../../output/printer.ts';
 import { describeRecoveries, ownerNames, recoveriesToJson } from '../../trust/recoveries.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
+import { signersOf } from '../../output/owner-names.ts';
 
 /** Options of `witan history`. */
 export interface HistoryOptions extends TrustOptions {
@@ -22,7 +24,9 @@ export async function history(context: CommandContext, options: HistoryOptions):
   try {
     const { history: verified, recovered, simulated } = await client.getHistory();
     const recoveries = recoveriesOf(recovered);
-    const nameOf = ownerNames(trust);
+    const ownerOf = ownerNames(trust);
+    const scoped = await scopedSigners(client, verified.transitions, ownerOf);
+    const nameOf = (key: string): string | undefined => ownerOf(key) ?? scoped.get(key);
     const all = verified.transitions.map((transition) => ({
       generation: transition.generation,
       epoch: transition.epoch,
@@ -60,6 +64,29 @@ export async function history(context: CommandContext, options: HistoryOptions):
   } finally {
     client.close();
   }
+}
+
+/** Names each deploy key from the manifest that it last signed, so also after its removal. */
+async function scopedSigners(
+  client: Client,
+  transitions: readonly Transition[],
+  ownerOf: (fingerprint: string) => string | undefined,
+): Promise<ReadonlyMap<string, string>> {
+  const names = new Map<string, string>();
+  const learn = async (at: number): Promise<void> => {
+    const manifests = await client.getManifests({ from: at, to: at });
+    for (const { fingerprint, name } of manifests.flatMap(signersOf)) names.set(fingerprint, name);
+  };
+  for (const transition of transitions.toReversed()) {
+    const scope = scopeOf(transition);
+    for (const { ownerFingerprint: key } of scope === undefined ? [] : transition.approvals) {
+      if (ownerOf(key) !== undefined) continue;
+      if (names.size === 0) await learn(transitions.at(-1)?.generation ?? 1);
+      if (!names.has(key)) await learn(transition.generation);
+      if (!names.has(key)) names.set(key, `${key.slice(0, 12)}… (for ${scope})`);
+    }
+  }
+  return names;
 }
 
 /** @returns undefined if no application was named */

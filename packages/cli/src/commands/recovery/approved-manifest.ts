@@ -21,6 +21,8 @@ import { openSigner } from '../../owner-keys/signer.ts';
 import { readDocuments, type DocumentOptions } from '../../protections/documents.ts';
 import { reviewOfUpdate, showReview } from '../../protections/review.ts';
 import { furthestView, isServing } from './watch.ts';
+import { withDeployers } from '../../protections/deployers.ts';
+import { refuseAddedKeys } from '../../applications/grants.ts';
 
 const POLL_INTERVAL_MS = 300;
 
@@ -52,7 +54,9 @@ export async function showApproved(
   // On a machine that does not know the cluster, the given manifest stands in for the active one.
   const before = active.digest === manifest.digest ? undefined : active;
   if (before !== undefined) context.printer.note(describeDiff(diffManifests(before, manifest)));
-  return showReview(context, reviewOfUpdate(before, manifest, await readDocuments(options)));
+  refuseAddedKeys(active, manifest);
+  const review = reviewOfUpdate(before, manifest, await readDocuments(options));
+  return showReview(context, withDeployers(review, before, manifest));
 }
 
 /** @throws CliError CLI_KEY_NOT_AN_OWNER, and of files; KeysError */

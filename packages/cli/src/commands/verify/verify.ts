@@ -44,6 +44,8 @@ import { requireVerified, trusted, type TrustOptions } from '../../trust/trust.t
 import { trustedExactly, type ExactOptions } from '../../trust/exact.ts';
 import { missingOption } from '../../errors.ts';
 import { parseAccepted } from '../../manifests/manifest-file.ts';
+import { withDeployers } from '../../protections/deployers.ts';
+import { describeSigners } from './signers.ts';
 
 /** Options of `witan verify`. */
 export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'initdata'> {
@@ -102,7 +104,10 @@ export async function verify(
   const items = inOrder([...reported, ...listed.items]);
   const shared =
     application && found.active && adviceOnOverlaps(undefined, found.active, application.name);
-  const review = { ...listed, items, advice: [...listed.advice, ...(shared ?? [])] };
+  const own = { ...listed, items, advice: [...listed.advice, ...(shared ?? [])] };
+  const review = found.active
+    ? withDeployers(own, undefined, found.active, application?.name)
+    : own;
   const report = options.strict === true ? strictly(checked, review) : checked;
   // The floor keeper status is informational; it is not one of the checks.
   const keeper = newestKeeper(statuses)?.floorKeeper;
@@ -117,7 +122,7 @@ export async function verify(
   };
   const isPinned = first && checked.ok;
   const verbose = options.verbose === true;
-  const protections = reviewText(context.printer, review);
+  const protections = found.signers + reviewText(context.printer, review);
   context.printer.result<'Verify'>(
     json,
     describe(report, { isPinned, nameOf, verbose, workloads, keeper, review, protections }),
@@ -193,6 +198,8 @@ interface ReplicaResponses {
   readonly statuses: readonly EndpointStatus[];
   /** The manifest that the report covers; undefined if it could not be fetched. */
   readonly active: ValidatedManifest | undefined;
+  /** Empty unless the cluster has deployers. */
+  readonly signers: string;
 }
 
 /** Closes the client. @param known the expected manifest, or else the one that was seen last */
@@ -206,11 +213,14 @@ async function ask(
     const statuses = await client.getStatus().catch(() => []);
     const isIt = (manifest?: ValidatedManifest): boolean =>
       manifest?.digest === checked.manifestDigest;
-    if (isIt(known)) return { checked, statuses, active: known };
-    // Another owner has updated the manifest since this machine last saw it.
-    const now = checked.ok ? await client.getDeployment().catch(() => undefined) : undefined;
+    // Another owner may have updated the manifest since this machine last saw it.
+    const now =
+      checked.ok && !isIt(known) ? await client.getDeployment().catch(() => undefined) : undefined;
     const manifest = now?.kind === 'settled' ? now.manifest : undefined;
-    return { checked, statuses, active: isIt(manifest) ? manifest : undefined };
+    const active = [known, manifest].find(isIt);
+    const hasDeployers = checked.ok && active !== undefined && active.deployers.size > 0;
+    const signers = hasDeployers ? await describeSigners(client, active) : '';
+    return { checked, statuses, active, signers };
   } finally {
     client.close();
   }
