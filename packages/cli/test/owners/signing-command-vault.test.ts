@@ -41,6 +41,13 @@ it('approves a manifest with a key in the transit engine', needs, async () => {
   const key = `exec:${desk.path('vault-signer.sh')} ci`;
   const argv = ['set', '--manifest', manifest, '--owner-key', key, ...test.endpoints()];
 
+  const holder = await desk.write('holder.json', {
+    ...(JSON.parse(await desk.read('manifest.json')) as object),
+    owners: [{ name: 'ci', publicKey, roles: ['update', 'recovery'] }],
+    recoveryThreshold: 1,
+  });
+  expect((await desk.witan(argv.with(2, holder), {}, env)).stderr).toContain('CLI_KEY_ONLY_SIGNS');
+
   const denied = await desk.witan(argv, {}, { ...env, VAULT_TOKEN: token });
   expect(denied.stderr).toMatch(/CLI_SIGNER_FAILED.*permission denied/s);
   expect(test.callsOf('setManifest')).toBe(0);

@@ -45,6 +45,8 @@ import { keyName } from '../../owner-keys/command-name.ts';
 /** Parsed command-line options. */
 export interface ApplyOptions extends InstallOptions, Pick<ClusterOptions, 'timeout' | 'cluster'> {
   readonly apply?: boolean;
+  readonly shares?: boolean;
+  readonly recoveryOwner?: readonly string[];
   readonly ownerKey?: readonly string[];
 }
 
@@ -177,7 +179,7 @@ async function setFirstManifest(job: Job): Promise<void> {
   const values = await readReferenceValues(join(directory, REFERENCE_VALUES));
   const owner = await publicKeysOf(job);
   const { owners, thresholds } = await readOwnership(
-    { ...options, owner, shares: true },
+    { ...options, owner, shares: options.shares !== false },
     undefined,
   );
   const { coordinators } = values;

@@ -74,7 +74,7 @@ export const COORDINATOR_SETTINGS: Flags = {
   ...INSTALL_FILES,
 };
 
-const ONLY_WITH_APPLY = ['owner-key', 'timeout', 'cluster'];
+const ONLY_WITH_APPLY = ['owner-key', 'recovery-owner', 'timeout', 'cluster'];
 const NOT_WITH_APPLY = [
   'helm',
   'kustomize',
@@ -93,6 +93,8 @@ export const INSTALL_COMMANDS: readonly Definition[] = [
       '--owner-key <file>': repeatable(
         'with --apply: private key of an owner, instead of a new one',
       ),
+      '--recovery-owner <file>': repeatable('with --apply: public key that only holds a share'),
+      '--no-shares': 'with --apply: give no recovery shares to the owners of --owner',
       '--timeout <seconds>': 'with --apply: timeout of each step (default: 300)',
       '--cluster <new>': {
         help: 'with --apply: replace the cluster that is pinned for this namespace',
