@@ -111,7 +111,12 @@ import {
   type ChangeVolumeRequest,
   type VolumeList,
 } from './owner/volume-admin.ts';
-import { fetchRemovals, type Removals } from './owner/removals.ts';
+import {
+  fetchAddedBuilds,
+  fetchRemovals,
+  type AddedBuild,
+  type Removals,
+} from './owner/removals.ts';
 
 /** One endpoint's answer, or why there is none. */
 export type EndpointStatus =
@@ -133,6 +138,8 @@ export interface Client extends PodClient {
   getHistory(options?: { readonly recent?: boolean }): Promise<FetchedHistory>;
   /** Which of these items earlier updates have removed. */
   getRemovals(kind: RemovalKind, ids: readonly string[]): Promise<Removals>;
+  /** The latest additions to `coordinators`, oldest first. Empty before state version 5. */
+  getAddedBuilds(): Promise<readonly AddedBuild[]>;
   /** The manifests that the cluster retains, newest first, verified against the history. */
   getManifests(range?: GenerationRange): Promise<readonly ValidatedManifest[]>;
   /**
@@ -284,6 +291,10 @@ class CoordinatorClient extends PodCalls implements Client {
 
   getManifests(range: GenerationRange = {}): Promise<readonly ValidatedManifest[]> {
     return this.#calls.run((attempt) => fetchManifestRange(attempt, range, this.#settings));
+  }
+
+  getAddedBuilds(): Promise<readonly AddedBuild[]> {
+    return this.#calls.run(fetchAddedBuilds);
   }
 
   getRemovals(kind: RemovalKind, ids: readonly string[]): Promise<Removals> {

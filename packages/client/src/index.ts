@@ -109,4 +109,5 @@ export type { Removals } from './owner/removals.ts';
 export { pushEndorsements, type PushResult } from './owner/endorsements.ts';
 export { createDialer } from './dialer/dialer.ts';
 export { exactDifferences } from './dialer/exact.ts';
+export { formerBuilds } from './dialer/former-builds.ts';
 export type { DialedSocket, Dialer, DialerEvent, DialerOptions } from './dialer/types.ts';

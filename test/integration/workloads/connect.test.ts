@@ -4,7 +4,7 @@
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, stat, writeFile } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -84,6 +84,61 @@ beforeAll(async () => {
   [v1, v2] = [await writeVersion(test.current, 1), await writeVersion(test.current, 2)];
   await sign('set', '--manifest', v1);
   first = await certify(test.current, 1);
+});
+
+interface Whole {
+  coordinators: object[];
+  mesh: { workloads: { orders: { ingress: object[] } } };
+}
+
+async function setAndUndo(edit: (manifest: Whole) => void): Promise<void> {
+  const { stdout } = await witan('manifest');
+  const [edited, path] = [JSON.parse(stdout) as Whole, join(test.directory, 'undone.json')];
+  edit(edited);
+  const client = await clientOf(test.current.cluster);
+  onTestFinished(() => client.close());
+  for (const text of [JSON.stringify(edited), stdout]) {
+    await writeFile(path, text);
+    const { transitionHash } = await client.getDeployment();
+    await sign('set', '--manifest', path, '--previous', transitionHash);
+  }
+}
+
+it('refuses a pod that may still admit a client key, until it has renewed', async () => {
+  const { cluster } = test.current;
+  const output = join(test.directory, 'renewing');
+  const initdata = await test.current.initdata('orders');
+  await mkdir(output);
+  const env = { WITAN_ENDPOINTS: cluster.endpoints.join(), WITAN_OUTPUT: output };
+  const logs = { stdoutPath: `${output}.log`, stderrPath: `${output}.log` };
+  await cluster.tee.launch({
+    program: 'initializer',
+    initdata,
+    chip: 'chip-pod',
+    args: ['--renew'],
+    env,
+    ...logs,
+  });
+  const read = (name: string): Promise<string> => readFile(join(output, name), 'utf8');
+  const current = async (): Promise<Pod> => ({
+    key: await read('key.pem'),
+    cert: (await read('cert.pem')) + (await read('mesh-ca.pem')),
+  });
+  const { server, via } = await serve(await vi.waitFor(current, 60_000));
+  const { dialer } = await dialerTo(via);
+  const open = await dialer.dial();
+  const entry = { port: 5432, mode: 'clients', clients: ['a'.repeat(64)] };
+  await setAndUndo(({ mesh }) => mesh.workloads.orders.ingress.push(entry));
+  await dialer.check();
+  expect(open.errored).toMatchObject(refused(/may still have a rule/));
+  await expect(dialer.dial()).rejects.toMatchObject(refused(/may still have a rule/));
+  await vi.waitFor(
+    async () => {
+      server.setSecureContext((first = await current()));
+      await dialer.dial();
+    },
+    { timeout: 30_000, interval: 500 },
+  );
 });
 
 describe.each(['stable', 'per-update'])('with a %s mesh CA, a user of version 1', (policy) => {
@@ -279,4 +334,19 @@ describe('witan connect', () => {
     const { get, notes } = await connect(via, '--manifest', v1, '--allow-shared', 'other');
     expect([await get(), notes()]).toEqual(['hi', expect.stringContaining('not compared: copy')]);
   });
+});
+
+it('refuses a cluster that has accepted another Coordinator build', async () => {
+  const { via } = await serve(first);
+  const { dialer } = await dialerTo(via, { allowShared: ['other'] });
+  await dialer.check();
+  await setAndUndo(({ coordinators: all }) => all.push({ ...all[0], hostData: 'e'.repeat(64) }));
+  await expect(dialer.check()).rejects.toMatchObject({ code: 'CLIENT_APPLICATION_DIFFERS' });
+  const flags = ['--allow-shared', 'other', '--config-dir', join(test.directory, 'newcomer')];
+  expect(await (await connect(via, '--manifest', v1, ...flags)).exit).toBe(3);
+  const { code, stdout } = await exact(...flags);
+  const added = Number(/--trust-builds-until (\d+)/.exec(stdout)?.[1]);
+  const until = async (last: number) =>
+    (await exact(...flags, `--trust-builds-until=${last}`)).code;
+  expect([code, await until(added - 1), await until(added)]).toEqual([3, 3, 0]);
 });

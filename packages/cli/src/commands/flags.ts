@@ -21,6 +21,8 @@ export const ALLOW_SHARED: Flags = {
   '--allow-shared <application>': repeatable(
     'application that may share its secrets and names, and call it',
   ),
+  '--trust-builds-until <generation>':
+    'accept former Coordinator builds that owners added up to this generation',
 };
 
 /** The Coordinators to trust before there is a manifest. */

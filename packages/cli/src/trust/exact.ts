@@ -1,5 +1,5 @@
 /** Trust in a cluster for a user who accepts the versions in several files, and no others. */
-import { exactDifferences } from '@witan/client';
+import { exactDifferences, formerBuilds } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { otherSettings } from '../applications/parts.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
@@ -12,6 +12,13 @@ export interface ExactOptions extends ClusterOptions {
   readonly manifest?: readonly string[];
   readonly followOwners?: boolean;
   readonly allowShared?: readonly string[];
+  readonly trustBuildsUntil?: string;
+}
+
+/** @throws CliError CLI_USAGE */
+export function buildsTrustedUntil({ trustBuildsUntil: found = '0' }: ExactOptions): number {
+  if (/^\d{1,10}$/.test(found)) return Number(found);
+  throw wrongOption({ option: '--trust-builds-until', expected: 'a generation', found });
 }
 
 /** Why a file that was correct can fail. */
@@ -56,6 +63,7 @@ export async function trustedExactly(
   if (options.manifest === undefined) {
     throw missingOption({ option: '--exact', expected: '--manifest FILE', found: 'nothing' });
   }
+  const until = buildsTrustedUntil(options);
   const { files, settingsDiffer, ...trust } = await trustedFiles(context, options);
   const name = trust.application?.name;
   const other = files.find(({ application }) => application !== name);
@@ -76,8 +84,9 @@ export async function trustedExactly(
       ...settingsDiffer(active),
     ];
   };
-  if (name === undefined && files.length === 1) return trust;
+  const formerDifferences = () => formerBuilds(trust.client, manifests, until);
+  if (name === undefined && files.length === 1) return { ...trust, formerDifferences };
   const title =
     name === undefined ? 'one of the files' : `every pod and rule of application ${name}`;
-  return { ...trust, exact: { name: title, differencesFrom } };
+  return { ...trust, formerDifferences, exact: { name: title, differencesFrom } };
 }

@@ -27,6 +27,8 @@ export interface Trusted {
   readonly application?: { readonly name: string; readonly part: ExpectedPart };
   /** For `--exact`: replaces the comparison with `expected` or `application`. */
   readonly exact?: ExpectedPart;
+  /** For `--exact`: the differences that only earlier generations show. */
+  readonly formerDifferences?: () => Promise<readonly string[]>;
   readonly pinned: PinnedDeployment | undefined;
 }
 

@@ -5,6 +5,7 @@ import type { ValidatedManifest } from '@witan/manifest';
 import { ClientError } from '../errors.ts';
 import { readManifest } from '../responses/deployment.ts';
 import { exactDifferences } from './exact.ts';
+import { formerBuilds } from './former-builds.ts';
 import type { DialerOptions } from './types.ts';
 
 const SHOWN_MAX = 8;
@@ -15,14 +16,16 @@ const SHOWN_MAX = 8;
  * @throws ClientError CLIENT_MANIFEST_INVALID
  */
 export function acceptanceOf(
-  { accept, allowShared, workload, port }: DialerOptions,
+  { client, accept, allowShared, trustBuildsUntil, workload, port }: DialerOptions,
   key: string | undefined,
-): (active: ValidatedManifest) => void {
+): (active: ValidatedManifest) => Promise<void> {
   const files = accept === 'follow-owners' ? undefined : accept.map(parseFile);
-  return (active) => {
+  return async (active) => {
     const entry = active.workloads.get(workload);
-    const differences =
+    const now =
       (entry && files && exactDifferences(active, files, entry.application, allowShared)) ?? [];
+    const differences =
+      files && now.length === 0 ? await formerBuilds(client, files, trustBuildsUntil) : now;
     if (differences.length > 0) {
       const found = differences.slice(0, SHOWN_MAX).join(', ');
       throw new ClientError('CLIENT_APPLICATION_DIFFERS', {

@@ -11,6 +11,7 @@ import {
   workloadSpiffeId,
   type Chain,
 } from '@witan/keys';
+import { generationOfSerial } from '@witan/manifest';
 import type { RecordedIdentity } from '../owner/identities.ts';
 import type { SettledDeployment } from '../responses/deployment.ts';
 import type { DialerOptions } from './types.ts';
@@ -33,6 +34,8 @@ export async function refusalsOf(
   const records = await client.getIdentities(
     chains.map(serialOf).filter((one) => /^[0-9a-f]{32}$/.test(one)),
   );
+  const { found, unknownUpTo } = await client.getRemovals('rule', [workload]);
+  const narrowedIn = found.get(workload)?.generation ?? (unknownUpTo < Infinity ? unknownUpTo : 0);
   const verifier = new PeerVerifier({
     spiffeId: workloadSpiffeId(trustDomainOf(deployment.clusterId), workload),
     rootsPem: [deployment.rootCertificate, ...certificates].map(certificatePem).join(''),
@@ -49,10 +52,14 @@ export async function refusalsOf(
         one.serial === serialOf(chain) && one.spkiSha256 === key && one.workload === workload,
     );
     if (record?.isRevoked === true) return 'the certificate is revoked';
-    if (isKnown(chain)) return undefined;
+    const stale =
+      (record?.generation ?? generationOfSerial(serialOf(chain))) < narrowedIn
+        ? `the pod may still have a rule that generation ${narrowedIn} removed; restart it`
+        : undefined;
+    if (isKnown(chain)) return stale;
     // After a loss, the records would belong to another history than the manifest.
     if (client.known.floor?.epoch !== deployment.epoch) return 'the cluster has just recovered';
-    return refusalOfRecord(record, deployment.mark.generation);
+    return refusalOfRecord(record, deployment.mark.generation) ?? stale;
   });
 }
 

@@ -34,13 +34,14 @@ export function createDialer<Socket extends DialedSocket = DialedSocket>(
 class CheckingDialer implements Dialer<TLSSocket> {
   readonly #options: DialerOptions;
   readonly #tls: ClientTls;
-  readonly #requireAccepted: (active: ValidatedManifest) => void;
+  readonly #requireAccepted: (active: ValidatedManifest) => Promise<void>;
   readonly #closed = new AbortController();
   /** Every socket, with the server's certificate once the handshake is complete. */
   readonly #sockets = new Map<TLSSocket, Chain | undefined>();
   /** The certificates that passed the last check, by `idOf`. */
   #accepted = new Map<string, Chain>();
   #manifest: ValidatedManifest | undefined;
+  #transition: string | undefined;
   #checkedMs = 0;
   #running: Promise<unknown> = Promise.resolve();
   #queued: Promise<void> | undefined;
@@ -150,8 +151,10 @@ class CheckingDialer implements Dialer<TLSSocket> {
     const deployment = await client.getDeployment();
     if (deployment.kind === 'founded') throw new ClientError('CLIENT_NO_MANIFEST');
     const [before, { manifest }] = [this.#manifest, deployment];
+    // The same manifest can return after an update that added a Coordinator build.
+    if (deployment.transitionHash !== this.#transition) await this.#requireAccepted(manifest);
+    this.#transition = deployment.transitionHash;
     if (manifest.digest === before?.digest) return deployment;
-    this.#requireAccepted(manifest);
     const { application } = manifest.workloads.get(workload) ?? {};
     const changes = before === undefined ? [] : changesOf(before, manifest, application);
     onEvent?.({ kind: 'accepted', deployment, changes });

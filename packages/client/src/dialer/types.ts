@@ -15,6 +15,8 @@ export interface DialerOptions {
   readonly accept: readonly Uint8Array[] | 'follow-owners';
   /** Applications, or workloads without one, that may share its secrets and names, and call it. */
   readonly allowShared?: readonly string[] | undefined;
+  /** Accepts the former Coordinator builds that owners added up to this generation. */
+  readonly trustBuildsUntil?: number | undefined;
   /** A P-256 private key as PEM or JWK, for a `clients` port. */
   readonly key?: Uint8Array | undefined;
   /** How long `dial` tries again, as while pods renew their certificates. Default: 15 seconds. */

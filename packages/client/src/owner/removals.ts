@@ -39,3 +39,22 @@ export async function fetchRemovals(
   }
   return { found, unknownUpTo };
 }
+
+/** An entry that an update has added to `coordinators`, identified by `buildKey`. */
+export interface AddedBuild {
+  readonly key: string;
+  readonly generation: number;
+}
+
+/** @throws ClientError; RemoteError, TransportError */
+export async function fetchAddedBuilds({
+  connection,
+  timeoutMs,
+}: Attempt): Promise<readonly AddedBuild[]> {
+  const request = { ...EMPTY_PAGE, removals: { kind: 'build', keys: [] } };
+  const { removals } = await askAsOwner(connection, request, { timeoutMs });
+  return (removals?.found ?? []).map((one) => ({
+    key: toHex(one.key),
+    generation: Number(one.generation),
+  }));
+}

@@ -6,6 +6,7 @@ import { sha256Hex, toHex, utf8, type Crypto, type Sha256Hex } from '@witan/core
 import { acceptedIn } from '../document/accepted.ts';
 import { identityOf, type JsonValue } from '../document/json.ts';
 import type { ValidatedManifest, Workload } from '../document/types.ts';
+import { narrowedIngress } from '../mesh/narrowed.ts';
 
 /** The order is part of the snapshot format. */
 export const REMOVAL_KINDS = [
@@ -19,7 +20,14 @@ export const REMOVAL_KINDS = [
   'workload',
   // An application left the state that `applicationState` describes.
   'application',
+  // A workload with an ingress lost a mesh rule.
+  'rule',
+  // No removal: `coordinators` gained an entry. Each time has its own record.
+  'build',
 ] as const;
+
+/** How many of the latest records of the kind `build` a cluster lists. */
+export const BUILDS_LISTED_MAX: number = 256;
 
 export type RemovalKind = (typeof REMOVAL_KINDS)[number];
 
@@ -36,12 +44,25 @@ export interface RemovalChange {
   readonly kind: RemovalKind;
   readonly id: string;
   readonly hasReturned?: true;
+  /** Recorded only by the first update that records anything. */
+  readonly isInitial?: boolean;
   readonly application?: string | undefined;
 }
 
 /** The key under which an item's removal is stored and requested. */
 export function removalKey(id: string, crypto: Crypto): Sha256Hex {
   return sha256Hex(toHex(crypto.hash('sha256', utf8(id))));
+}
+
+/** The key of the record that a generation has added one of `buildsOf`. */
+export function buildKey(id: string, generation: number, crypto: Crypto): Sha256Hex {
+  return removalKey(`${generation} ${id}`, crypto);
+}
+
+/** Identifies each entry of `coordinators`, with its platform requirements. */
+export function buildsOf({ textBeside }: ValidatedManifest): readonly string[] {
+  const { coordinators } = JSON.parse(textBeside) as { coordinators: JsonValue[] };
+  return coordinators.map((one) => identityOf(one));
 }
 
 /** Identifies an application's workloads and revisions, independent of the order of fields. */
@@ -64,6 +85,9 @@ export function* removalsBy(
   const trusted = ({ owners, coordinators }: ValidatedManifest) =>
     acceptedIn({ owners, coordinators, workloads: new Map() }, crypto);
   for (const id of missing(trusted(active), trusted(next))) yield { kind: 'removed', id };
+  const builds = new Set(buildsOf(active));
+  for (const id of buildsOf(next)) yield { kind: 'build', id, isInitial: builds.has(id) };
+  for (const id of narrowedIngress(active.mesh, next.mesh)) yield { kind: 'rule', id };
 
   const [before, after] = [byApplication(active), byApplication(next)];
   let changesImages = false;

@@ -11,6 +11,7 @@ import { missingOption, wrongOption } from '../../errors.ts';
 import { SIMULATED_WARNING } from '../../output/printer.ts';
 import { readKeyFile } from '../../owner-keys/key-file.ts';
 import {
+  buildsTrustedUntil,
   STALE_FILE,
   trustedFiles,
   type ExactOptions,
@@ -39,6 +40,7 @@ export async function connect(
   const { printer, signal } = context;
   const target = targetOf(given, options);
   const where = parseListen(options.listen);
+  const trustBuildsUntil = buildsTrustedUntil(options);
   const givenKey = await readKey(context, options.key);
   const trust = await trustedFiles(context, options);
   const deployment = await verifyCluster(context, trust);
@@ -60,6 +62,7 @@ export async function connect(
         ? 'follow-owners'
         : trust.files.map((one) => one.manifest.bytes),
     allowShared: options.allowShared,
+    trustBuildsUntil,
     key: givenKey ?? (await readKey(context, usualKey)),
     onEvent: eventHandler(context, { target, deployment }, ended.resolve),
   });

@@ -40,7 +40,7 @@ import {
 } from '../../protections/review.ts';
 import { describeRecoveries, ownerNames, recoveriesToJson } from '../../trust/recoveries.ts';
 import { withStoredInitdata } from '../../workspace/stored.ts';
-import { requireVerified, trusted, type TrustOptions } from '../../trust/trust.ts';
+import { requireVerified, trusted, type Trusted, type TrustOptions } from '../../trust/trust.ts';
 import { trustedExactly, type ExactOptions } from '../../trust/exact.ts';
 import { missingOption } from '../../errors.ts';
 import { parseAccepted } from '../../manifests/manifest-file.ts';
@@ -65,8 +65,9 @@ export async function verifyCommand(
   flags: Omit<VerifyOptions, 'manifest'> & ExactOptions & { readonly exact?: boolean },
 ): Promise<void> {
   const { manifest: paths, exact = false, ...rest } = flags;
-  if (!exact && flags.allowShared !== undefined) {
-    throw missingOption({ option: '--allow-shared', expected: '--exact', found: 'nothing' });
+  if (!exact && (flags.allowShared ?? flags.trustBuildsUntil) !== undefined) {
+    const option = flags.allowShared ? '--allow-shared' : '--trust-builds-until';
+    throw missingOption({ option, expected: '--exact', found: 'nothing' });
   }
   const manifest = paths?.at(-1);
   await verify(
@@ -90,7 +91,7 @@ export async function verify(
   const { client, expected, application, pinned } = trust;
   const known = expected ?? (pinned === undefined ? undefined : parseAccepted(pinned.manifest));
   const { checked, statuses, ...found } = await ask(
-    client,
+    trust,
     trust.exact ?? application?.part ?? expected,
     known,
   );
@@ -204,18 +205,20 @@ interface ReplicaResponses {
 
 /** Closes the client. @param known the expected manifest, or else the one that was seen last */
 async function ask(
-  client: Client,
+  { client, formerDifferences }: Trusted,
   expected: ValidatedManifest | ExpectedPart | undefined,
   known: ValidatedManifest | undefined,
 ): Promise<ReplicaResponses> {
   try {
-    const checked = await client.verify(expected);
+    const current = await client.verify(expected);
+    const [former] = (current.ok && (await formerDifferences?.())) || [];
+    const checked = former === undefined ? current : withOtherManifest(current, former);
     const statuses = await client.getStatus().catch(() => []);
     const isIt = (manifest?: ValidatedManifest): boolean =>
       manifest?.digest === checked.manifestDigest;
     // Another owner may have updated the manifest since this machine last saw it.
     const now =
-      checked.ok && !isIt(known) ? await client.getDeployment().catch(() => undefined) : undefined;
+      current.ok && !isIt(known) ? await client.getDeployment().catch(() => undefined) : undefined;
     const manifest = now?.kind === 'settled' ? now.manifest : undefined;
     const active = [known, manifest].find(isIt);
     const hasDeployers = checked.ok && active !== undefined && active.deployers.size > 0;
@@ -224,6 +227,13 @@ async function ask(
   } finally {
     client.close();
   }
+}
+
+function withOtherManifest(report: VerifyReport, detail: string): VerifyReport {
+  const checks = report.checks.map(({ name, title, ...rest }): VerifyCheck =>
+    name === 'manifest' ? { name, title, kind: 'failed', detail } : { name, title, ...rest },
+  );
+  return { ...report, ok: false, checks };
 }
 
 /** The report with one more check, which fails if a protection is missing. */

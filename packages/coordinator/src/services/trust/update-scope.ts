@@ -1,11 +1,19 @@
 /** Decides which pods a change concerns, so that the others neither renew nor wake up. */
 import { hash } from 'node:crypto';
 import type { Slices } from '@witan/core';
-import { workloadsBehind, type Mesh, type ValidatedManifest, type Workload } from '@witan/manifest';
+import { nodeCrypto } from '@witan/keys';
+import {
+  removalKey,
+  workloadsBehind,
+  type Mesh,
+  type ValidatedManifest,
+  type Workload,
+} from '@witan/manifest';
 import {
   activeMeshCa,
   hasStableCa,
   isSimulated,
+  REMOVALS,
   revisionsInUse,
   type StateView,
 } from '@witan/state-machine';
@@ -46,11 +54,14 @@ function keysOf(view: StateView, { name, secrets }: Workload): readonly unknown[
   const { seed, generation } = activeMeshCa(view);
   // Replicas of 0.3.0 compute the same.
   if (certificates.policy === undefined) return [rotations.count, meshCa.phase, seed];
+  // Outside clients require a certificate from after the workload last lost a mesh rule.
+  const lostRules = view.sections.table(REMOVALS).of('rule')?.entries;
   const mayKeepFormerCa = !hasStableCa(view) && renewsOnlyChanged(view);
   return [
     [root.sinceIndex, meshCa.sinceIndex, seeds.number, seeds.phase, seed],
     mayKeepFormerCa ? 0 : generation,
     certificates.validFrom.get(name),
+    lostRules?.get(removalKey(name, nodeCrypto))?.generation,
     secrets.map((grant) => rotations.secretVersion(grant.name)),
   ];
 }

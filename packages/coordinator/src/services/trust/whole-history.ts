@@ -6,6 +6,7 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { fromHex, toHex } from '@witan/core';
 import {
+  BUILDS_LISTED_MAX,
   encodeSeedLink,
   positionOf,
   prunedUpTo,
@@ -91,7 +92,11 @@ export function historyPruned(generation: number): PublicError {
 function removalsOf({ sections }: StateView, { kind, keys }: RemovalsQuery) {
   const recorded = sections.table(REMOVALS).of(kind);
   if (recorded === undefined) return undefined;
-  const found = keys.flatMap((key) => {
+  const wanted =
+    kind === 'build'
+      ? [...recorded.entries.keys()].slice(-BUILDS_LISTED_MAX).map((key) => fromHex(key))
+      : keys;
+  const found = wanted.flatMap((key) => {
     const { generation, application = '' } = recorded.entries.get(toHex(key)) ?? {};
     return generation === undefined ? [] : { key, generation: BigInt(generation), application };
   });

@@ -1,4 +1,4 @@
-/** The latest removals of each kind. No command reads them: they are for signers (I15). */
+/** The latest removals of each kind. No command reads them: they are for clients (I15). */
 import {
   field,
   inOrder,
@@ -11,7 +11,13 @@ import {
   type Sha256Hex,
   type Slices,
 } from '@witan/core';
-import { REMOVAL_KINDS, removalKey, type Removal, type RemovalChange } from '@witan/manifest';
+import {
+  buildKey,
+  REMOVAL_KINDS,
+  removalKey,
+  type Removal,
+  type RemovalChange,
+} from '@witan/manifest';
 import type { TableSection } from '../../encoding/sections.ts';
 import { REMOVALS_KEPT_MAX, WORKLOAD_NAME_BYTES_MAX } from '../../limits.ts';
 
@@ -50,6 +56,7 @@ export class RemovalTable {
   }
 
   record(generation: number, changes: readonly RemovalChange[], crypto: Crypto): void {
+    const due = this.isEmpty ? changes : changes.filter((one) => !one.isInitial);
     for (const kind of REMOVAL_KINDS) {
       const removals: Removals = this.#kinds.get(kind) ?? {
         unknownUpTo: generation - 1,
@@ -57,8 +64,8 @@ export class RemovalTable {
       };
       this.#kinds.set(kind, removals);
       const { entries } = removals;
-      for (const { id, hasReturned, application } of changes.filter((one) => one.kind === kind)) {
-        const key = removalKey(id, crypto);
+      for (const { id, hasReturned, application } of due.filter((one) => one.kind === kind)) {
+        const key = kind === 'build' ? buildKey(id, generation, crypto) : removalKey(id, crypto);
         entries.delete(key);
         if (!hasReturned) entries.set(key, { key, generation, application });
       }
