@@ -7,11 +7,19 @@ export interface Output {
 
   readonly ApplicationHistory: Output['History'];
 
-  readonly ApplicationList: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "generation": number; readonly "applications": readonly ({ readonly "name": string; readonly "workloads": readonly (string)[]; readonly "services": readonly (string)[]; readonly "rollingOut": readonly (string)[] })[]; readonly "unnamed": readonly (string)[] };
+  readonly ApplicationList: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "generation": number; readonly "applications": readonly ({ readonly "name": string; readonly "workloads": readonly (string)[]; readonly "services": readonly (string)[]; readonly "deployers"?: readonly (string)[] | undefined; readonly "rollingOut": readonly (string)[] })[]; readonly "unnamed": readonly (string)[] };
 
   readonly Purge: { readonly "prepared"?: string | undefined; readonly "summary"?: string | undefined; readonly "owner"?: string | undefined; readonly "proposal"?: string | undefined; readonly "change"?: string | undefined; readonly "inEffect"?: boolean | undefined; readonly "count"?: number | undefined; readonly "needed"?: number | undefined; readonly "ok": boolean; readonly "clusterId"?: string | undefined; readonly "items"?: readonly (string)[] | undefined; readonly "deleted"?: boolean | undefined };
 
   readonly Rollback: Output['Set'];
+
+  readonly ApplicationGrant: Output['Set'];
+
+  readonly ApplicationRevoke: Output['Set'];
+
+  readonly ApplicationPause: Output['Set'];
+
+  readonly ApplicationResume: Output['Set'];
 
   readonly ApplicationRetire: Output['Set'];
 
@@ -70,6 +78,10 @@ export interface Output {
   readonly Context: { readonly "name": string; readonly "current": boolean; readonly "endpoints": readonly (string)[]; readonly "kubeContext"?: string | undefined; readonly "cluster"?: string | undefined };
 
   readonly ContextList: { readonly "ok": boolean; readonly "current"?: string | undefined; readonly "contexts": readonly (Output['Context'])[] };
+
+  readonly ContextExport: { readonly "ok": boolean; readonly "clusterId": string; readonly "file": string };
+
+  readonly ContextImport: Output['ContextExport'];
 
   readonly ContextRemove: Output['ContextList'];
 
@@ -241,7 +253,7 @@ export interface Output {
 
   readonly SecretVersion: { readonly "name": string; readonly "version": number };
 
-  readonly Set: { readonly "protections"?: Output['Protections'] | undefined; readonly "ok": boolean; readonly "clusterId": string; readonly "generation"?: number | undefined; readonly "transitionHash"?: string | undefined; readonly "previousTransition"?: string | undefined; readonly "manifestDigest"?: string | undefined; readonly "rootCertificateSha256"?: string | undefined; readonly "approvedBy"?: readonly (string)[] | undefined; readonly "changes": readonly (Output['Change'])[]; readonly "recovery"?: { readonly "resharing": number; readonly "threshold": number; readonly "headerFile": string; readonly "shares": readonly ({ readonly "owner": string; readonly "fingerprint": string; readonly "index": number; readonly "file": string })[] } | undefined; readonly "simulated"?: boolean | undefined; readonly "unchanged"?: boolean | undefined; readonly "dryRun"?: boolean | undefined };
+  readonly Set: { readonly "acceptedPods"?: readonly (string)[] | undefined; readonly "secretsToReplace"?: readonly (string)[] | undefined; readonly "shared"?: readonly (string)[] | undefined; readonly "protections"?: Output['Protections'] | undefined; readonly "ok": boolean; readonly "clusterId": string; readonly "generation"?: number | undefined; readonly "transitionHash"?: string | undefined; readonly "previousTransition"?: string | undefined; readonly "manifestDigest"?: string | undefined; readonly "rootCertificateSha256"?: string | undefined; readonly "approvedBy"?: readonly (string)[] | undefined; readonly "changes": readonly (Output['Change'])[]; readonly "recovery"?: { readonly "resharing": number; readonly "threshold": number; readonly "headerFile": string; readonly "shares": readonly ({ readonly "owner": string; readonly "fingerprint": string; readonly "index": number; readonly "file": string })[] } | undefined; readonly "simulated"?: boolean | undefined; readonly "unchanged"?: boolean | undefined; readonly "dryRun"?: boolean | undefined };
 
   readonly ShareGet: { readonly "ok": boolean; readonly "simulated": boolean; readonly "clusterId": string; readonly "resharing": number; readonly "threshold": number; readonly "headerFile"?: string | undefined; readonly "shares": readonly ({ readonly "owner": string; readonly "fingerprint": string; readonly "index": number; readonly "commitment"?: string | undefined; readonly "jwe"?: string | undefined; readonly "file"?: string | undefined })[] };
 
