@@ -10,7 +10,8 @@ const path = (name: string): string => join(test.directory, name);
 const read = (...argv: string[]) => runWitan(...argv, ...test.current.options);
 const owner = (...argv: string[]) => read(...argv, '--owner-key', test.current.ownerKeyFile);
 const job = (...argv: string[]) => runWitan(...argv, '--config-dir', path('job'));
-const grant = (...more: string[]) => owner('application', 'grant', 'shop', '--key', path('ci.pub.pem'), ...more);
+const grant = (...more: string[]) =>
+  owner('application', 'grant', 'shop', '--key', path('ci.pub.pem'), ...more);
 const grants = () => ok(read('application', 'list'));
 
 async function ok(running: ReturnType<typeof runWitan>): Promise<string> {
@@ -32,16 +33,23 @@ it('grants a key, which releases from an empty directory', async () => {
   await writeFile(path('before.json'), (await read('manifest')).stdout);
   expect(await ok(grant('--out', path('cluster.json')))).toContain('can run any program');
   expect(await ok(grant('--json'))).toContain('"unchanged":true');
-  expect((await owner('set', '--manifest', path('before.json'))).stderr).toContain('other deployers');
+  expect((await owner('set', '--manifest', path('before.json'))).stderr).toContain(
+    'other deployers',
+  );
   await ok(job('context', 'import', path('cluster.json'), '--json'));
   await ok(release(2));
   expect(await ok(read('verify'))).toMatch(/shop ci \(deployer of shop\).*can run any program/);
 });
 
 it('keeps the grant under a manifest without applications', async () => {
-  const file = JSON.parse(await readFile(test.current.manifestFile, 'utf8')) as { workloads: object };
+  const file = JSON.parse(await readFile(test.current.manifestFile, 'utf8')) as {
+    workloads: object;
+  };
   const workloads = { ...file.workloads, orders: undefined };
-  await writeFile(path('rest.json'), JSON.stringify({ ...file, workloads, renewOnUpdate: 'changed' }));
+  await writeFile(
+    path('rest.json'),
+    JSON.stringify({ ...file, workloads, renewOnUpdate: 'changed' }),
+  );
   await ok(owner('set', '--manifest', path('rest.json')));
   expect(await grants()).toContain('Deployers of shop: 1 of ci');
 });
@@ -50,7 +58,9 @@ it('tells signers when another workload comes to share a secret', async () => {
   const all = JSON.parse((await read('manifest')).stdout) as { workloads: { storefront: object } };
   Object.assign(all.workloads.storefront, { secrets: [{ name: 'model-key', kind: 'shared' }] });
   await writeFile(path('shared.json'), JSON.stringify(all));
-  expect(await ok(owner('set', '--manifest', path('shared.json')))).toContain('including shared secret model-key (also of storefront)');
+  expect(await ok(owner('set', '--manifest', path('shared.json')))).toContain(
+    'including shared secret model-key (also of storefront)',
+  );
 });
 
 it('pauses and resumes the key', async () => {
@@ -65,10 +75,14 @@ it('revokes the key, which no saved manifest brings back', async () => {
   await writeFile(path('saved.json'), (await read('manifest')).stdout);
   const revoke = (...more: string[]) => owner('application', 'revoke', 'shop', ...more);
   for (const wrong of [[], ['nobody'], ['ci']]) expect((await revoke(...wrong)).code).toBe(2);
-  expect(await ok(revoke('ci', '--threshold', '1'))).toMatch(/reviewed version:( orders@\w+){3} .*derived secret model-key/);
+  expect(await ok(revoke('ci', '--threshold', '1'))).toMatch(
+    /reviewed version:( orders@\w+){3} .*derived secret model-key/,
+  );
   expect((await release(4)).stderr).toContain('CLI_KEY_NOT_AN_OWNER');
   for (const command of ['set', 'approve'])
-    expect((await owner(command, '--manifest', path('saved.json'))).stderr).toContain('other deployers');
+    expect((await owner(command, '--manifest', path('saved.json'))).stderr).toContain(
+      'other deployers',
+    );
   expect(await ok(read('history'))).toContain('ci (deployer of shop)');
 });
 

@@ -38,7 +38,9 @@ it('follows only the owners to Coordinators that the file lacks', async () => {
   const { fixture, desk } = test;
   const { cluster } = fixture;
   const file = await readClusterFile(await desk.write('cluster.json', text));
-  const older = Buffer.from(file.manifest).toString().replaceAll(/"\w{96}"/g, `"${'e'.repeat(96)}"`);
+  const older = Buffer.from(file.manifest)
+    .toString()
+    .replaceAll(/"\w{96}"/g, `"${'e'.repeat(96)}"`);
   const manifest = fixture.manifest();
   const pinAfter = (signer: Owner, claimed = manifest.coordinators): Promise<void> => {
     cluster.append(manifest, [fixture.approve(cluster.clusterId, cluster.head, manifest, signer)]);
@@ -46,8 +48,12 @@ it('follows only the owners to Coordinators that the file lacks', async () => {
     const stale = { ...file, manifest: Buffer.from(older) };
     return pinCluster(surroundings({}).context, options, stale, () => Promise.resolve(claimed));
   };
-  await expect(pinAfter(fixture.alice, [])).rejects.toMatchObject({ code: 'CLI_CLUSTER_FILE_OUTDATED' });
-  await expect(pinAfter(makeOwner('mallory'))).rejects.toMatchObject({ code: 'CLIENT_HISTORY_UNAPPROVED' });
+  await expect(pinAfter(fixture.alice, [])).rejects.toMatchObject({
+    code: 'CLI_CLUSTER_FILE_OUTDATED',
+  });
+  await expect(pinAfter(makeOwner('mallory'))).rejects.toMatchObject({
+    code: 'CLIENT_HISTORY_UNAPPROVED',
+  });
   await pinAfter(fixture.alice);
   expect(await desk.read(`ci/clusters/${cluster.clusterId}.json`)).toContain('"generation": 4');
 });
