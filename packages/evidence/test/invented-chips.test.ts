@@ -8,7 +8,7 @@ it('leaves downloads for other callers, and for the program itself', async () =>
   const bench = await createBench();
   onTestFinished(() => bench.close());
   await bench.store().endorsementsFor(bench.amd.evidence());
-  const vendor = Promise.withResolvers<void>();
+  let vendor = Promise.withResolvers<void>();
   onTestFinished(() => vendor.resolve());
   let [requests, chips] = [0, 100];
   const store = bench.store({
@@ -35,7 +35,10 @@ it('leaves downloads for other callers, and for the program itself', async () =>
   expect(await requestsFor(undefined)).toBe(1);
   vendor.resolve();
   await store.idle();
-  expect(await requestsFor('a')).toBe(1);
+  vendor = Promise.withResolvers<void>();
+  // The same addresses cannot fill the queue again.
+  expect(await requestsFor('a', 'b', 'c', 'd', 'e')).toBe(3);
+  expect(await requestsFor('f', 'g', 'h', 'i')).toBe(4);
 }, 60_000);
 
 it('names what an offline store lacks, once, and at a limited rate', async () => {

@@ -16,6 +16,11 @@ import { EndorsementFile } from './endorsement-file.ts';
 const TICK_MS = 1_000;
 /** A replica without handshakes must refresh its own endorsements too. */
 const REFRESH_MS = 600_000;
+/**
+ * For this long after its start, a replica keeps the collateral from its volume or the other slots,
+ * so that no stranger stops it from joining. Later, an owner whom it does not know can correct it.
+ */
+const JOIN_MS = 120_000;
 /** Replicas of 0.3.0 refuse every attempt. */
 const BACKOFF = { minMs: 500, maxMs: 60_000 };
 
@@ -39,6 +44,7 @@ export class KeptEndorsements {
   readonly #log: EventLog;
   readonly #file: EndorsementFile;
   readonly #timers: NodeJS.Timeout[] = [];
+  readonly #startedMs: number = performance.now();
   /** By incarnation. */
   #progress = new Map<string, Progress>();
   #saving: Promise<void> | undefined;
@@ -80,13 +86,14 @@ export class KeptEndorsements {
     return this.inventory.missingFor(this.#own, patienceMs);
   }
 
-  /** Takes from a stranger only what this replica's own evidence needs. */
-  async addOwn(items: readonly CachedItem[]): Promise<AddOutcome[]> {
+  /** Takes from a stranger, or another slot, only what this replica's own evidence needs. */
+  async addOwn(items: readonly CachedItem[], from: 'stranger' | 'copy'): Promise<AddOutcome[]> {
+    const sender = performance.now() - this.#startedMs < JOIN_MS ? 'copy' : from;
     const outcomes: AddOutcome[] = [];
     let needed = await this.inventory.partsFor(this.#own, 0);
     for (const one of items) {
       if (needed.some(({ key }) => key === one.content.key)) {
-        outcomes.push(...(await this.inventory.add([one], 'stranger')));
+        outcomes.push(...(await this.inventory.add([one], sender)));
         // The key of a chip's certificate is known only once its issuers are.
         needed = await this.inventory.partsFor(this.#own, 0);
       } else outcomes.push('skipped');

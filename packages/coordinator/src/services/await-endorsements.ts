@@ -56,6 +56,13 @@ export async function awaitEndorsements(
   if (missing.length === 0) return;
   const { tlsKeyPem, tlsCertificatePem, spkiDer } = createIncarnationIdentity();
   const identity = { privateKeyPem: tlsKeyPem, certificatePem: tlsCertificatePem, spkiDer };
+  const others = [...config.peers].filter(([slot]) => slot !== config.slot);
+  const askSlots = async (keys: string[]): Promise<void> => {
+    const lists = await Promise.all(others.map(([, address]) => ask(address, identity, keys)));
+    await kept.addOwn(lists.flat(), 'copy');
+  };
+  // Before any stranger can connect, because the first of Intel's documents stays.
+  await askSlots([...missing]);
   const services = [endorsementService(kept)];
   const server = createAttestedServer<PeerClaims>({
     identity,
@@ -71,13 +78,10 @@ export async function awaitEndorsements(
     'waiting for endorsements; restore access to the vendor, or run witan endorsements push',
     { endorsement: missing.join() },
   );
-  const others = [...config.peers].filter(([slot]) => slot !== config.slot);
   try {
     const untilMs = performance.now() + WAIT_MS;
     while (missing.length > 0 && performance.now() < untilMs) {
-      const keys = [...missing];
-      const lists = await Promise.all(others.map(([, address]) => ask(address, identity, keys)));
-      await kept.addOwn(lists.flat());
+      await askSlots([...missing]);
       await sleep(ROUND_MS);
       missing = await kept.missing(0);
     }

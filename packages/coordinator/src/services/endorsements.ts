@@ -42,7 +42,7 @@ export function endorsementService(
       const items = acceptable(() => decodeEndorsementList(request.items));
       const isStranger = !isMember && manifest === undefined;
       const outcomes = await (isStranger
-        ? kept.addOwn(items)
+        ? kept.addOwn(items, 'stranger')
         : kept.inventory.add(items, isMember ? 'copy' : 'owner'));
       return { outcomes, missing: isMember ? [] : [...(await kept.missing(0))] };
     },

@@ -81,10 +81,13 @@ const HOUR_MS: number = 60 * 60 * 1000;
 /** Endorsements are refreshed this long before they expire, at most once an hour. */
 const REFRESH_BEFORE_END_MS: number = 72 * HOUR_MS;
 /**
- * Anyone can invent chip IDs. Beyond `shared` pending downloads of them, each caller gets only one.
- * At `max`, the rate limit still lets a CRL or the program's own certificate meet its deadline.
+ * Anyone can invent chip IDs. Beyond `shared` pending downloads of them, each caller gets only one
+ * chip an hour. At `max`, the rate limit still lets a CRL or the program's own certificate meet its
+ * deadline.
  */
 const CHIP_DOWNLOADS = { shared: 3, max: 7 };
+/** More than the rate limit serves in an hour. */
+const CALLERS_MAX = 1024;
 const REPORT_INTERVAL_MS = 1000;
 
 /** Options of one request. */
@@ -116,8 +119,10 @@ export function stateOf(
 export class Acquirer {
   readonly #context: AcquireContext;
   readonly #flights: Map<string, Promise<VerifiedItem>> = new Map();
-  /** The callers of the pending downloads of chips' certificates, by key. */
-  readonly #callers: Map<string, string> = new Map();
+  /** The keys of the chips' certificates that callers are waiting for. */
+  readonly #chips: Set<string> = new Set();
+  /** By caller, the one certificate for which it may exceed the shared limit. */
+  readonly #turns = new LruMap<string, { key: string; untilMs: number }>(CALLERS_MAX);
   /** Downloads that a caller has waited for in vain. */
   readonly #overdue: WeakSet<Promise<VerifiedItem>> = new WeakSet();
   readonly #failures = new LruMap<string, PastFailure>(FAILURES_MAX);
@@ -221,13 +226,15 @@ export class Acquirer {
   /** @throws EndorsementsError ENDORSEMENTS_BUSY */
   #admit(key: string, caller: string): void {
     if (this.#flights.has(key)) return;
-    const pending = [...this.#callers.values()];
-    const limit = pending.includes(caller) ? CHIP_DOWNLOADS.shared : CHIP_DOWNLOADS.max;
-    if (pending.length >= limit) {
+    const [last, nowMs] = [this.#turns.peek(caller), this.#context.timer.nowMs()];
+    const turn = last && nowMs < last.untilMs ? last : { key, untilMs: nowMs + HOUR_MS };
+    const limit = turn.key === key ? CHIP_DOWNLOADS.max : CHIP_DOWNLOADS.shared;
+    if (this.#chips.size >= limit) {
       const fields = { expected: `at most ${limit} pending certificates of chips` };
       throw new EndorsementsError('ENDORSEMENTS_BUSY', { fields });
     }
-    this.#callers.set(key, caller);
+    this.#turns.set(caller, turn);
+    this.#chips.add(key);
   }
 
   #fly(request: EndorsementRequest, issuerChain: Uint8Array): Promise<VerifiedItem> {
@@ -236,7 +243,7 @@ export class Acquirer {
     if (running !== undefined) return running;
     const flight = this.#fetch(request, issuerChain).finally(() => {
       this.#flights.delete(key);
-      this.#callers.delete(key);
+      this.#chips.delete(key);
     });
     this.#flights.set(key, flight);
     return flight;

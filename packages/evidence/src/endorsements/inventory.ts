@@ -137,6 +137,8 @@ export class EndorsementInventory {
       const before = keeper.findLent(request, undefined);
       keeper.lend(item, now, sender === 'stranger');
       const after = keeper.findLent(request, undefined);
+      const kept = after?.item.version.tcbEvaluationDataNumber;
+      if (kept !== item.version.tcbEvaluationDataNumber) return 'skipped';
       return before && after && stampOf(before.item) === stampOf(after.item) ? 'known' : 'added';
     }
     const known = await keeper.find(request);
