@@ -2,6 +2,8 @@
 import { AttestationError } from '../errors.ts';
 import { GPU_DEVICES_MAX } from '../limits.ts';
 import { ObjectReader } from '../schema.ts';
+import { parseCertificate, type Certificate } from '../x509/certificate.ts';
+import { parsePemCertificates } from '../x509/pem.ts';
 
 /** One driver or VBIOS release for one model. */
 export interface GpuFirmware {
@@ -10,6 +12,8 @@ export interface GpuFirmware {
   readonly version: string;
   /** Accepted SHA-384 values by index; at least one index. */
   readonly measurements: Readonly<Record<string, readonly string[]>>;
+  /** PEM, from the signer of the release's RIM to its root. None of them may be revoked. */
+  readonly signerChain?: string;
 }
 
 /** Each GPU must match one driver and one VBIOS. */
@@ -25,6 +29,8 @@ export interface GpuReferenceValues {
 const RELEASES_MAX = 32;
 const INDEX = /^(?:0|[1-9]\d?|1\d\d|2[0-4]\d|25[0-4])$/;
 const WORD = /^[\w.-]{1,32}$/;
+const PEM = /^[ -~\r\n]{1,8192}$/;
+const CHAIN = 'a signerChain of at least 2 certificates, in up to 8 KiB of PEM';
 const HOUR_SECONDS = 3600;
 const OCSP_AGE_SECONDS_MAX = 30 * 24 * HOUR_SECONDS;
 
@@ -45,10 +51,16 @@ export function parseGpuReferenceValues(value: unknown, path: string): GpuRefere
       if (indexes.length === 0 || !indexes.every((index) => INDEX.test(index))) {
         throw invalid(name, 'measurements with indexes from 0 to 254', 'none, or another index');
       }
+      const signer = item.ifPresent('signerChain', () => {
+        const signerChain = item.pattern('signerChain', PEM, CHAIN);
+        if (!isChain(signerChain)) throw invalid(name, CHAIN, 'other text');
+        return { signerChain };
+      });
       return {
         model: item.pattern('model', WORD, 'a model such as GH100'),
         version: item.pattern('version', WORD, 'a version'),
         measurements: Object.fromEntries(indexes.map((one) => [one, table.hexList(one, 48)])),
+        ...signer,
       };
     });
     if (list.length === 0) throw invalid(name, 'at least one release', 0);
@@ -64,4 +76,23 @@ export function parseGpuReferenceValues(value: unknown, path: string): GpuRefere
   };
   reader.end();
   return values;
+}
+
+/** Each certificate below the root of these releases' signers, followed by its issuers. */
+export function signerOcspChains(
+  releases: readonly Pick<GpuFirmware, 'signerChain'>[],
+): readonly (readonly Certificate[])[] {
+  return [...new Set(releases.flatMap(({ signerChain }) => signerChain ?? []))].flatMap((pem) => {
+    const chain = parsePemCertificates(pem).map((der) => parseCertificate(der));
+    return chain.slice(0, -1).map((_, from) => chain.slice(from));
+  });
+}
+
+function isChain(signerChain: string): boolean {
+  try {
+    return signerOcspChains([{ signerChain }]).length > 0;
+  } catch (error) {
+    if (error instanceof AttestationError) return false;
+    throw error;
+  }
 }

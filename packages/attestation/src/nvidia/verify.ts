@@ -10,7 +10,7 @@ import type { Certificate } from '../x509/certificate.ts';
 import { checkNvidiaChain, fwidOf, NVIDIA_DEVICE_ROOT } from './chain.ts';
 import type { GpuDevice } from './evidence.ts';
 import { checkOcsp, type OcspOptions, type OcspResponse } from './ocsp.ts';
-import type { GpuFirmware, GpuReferenceValues } from './reference-values.ts';
+import { signerOcspChains, type GpuFirmware, type GpuReferenceValues } from './reference-values.ts';
 import { GPU_FIELD, type GpuReport } from './report.ts';
 
 /** Inputs of `checkGpusGenuine`. */
@@ -60,9 +60,27 @@ export function checkGpusGenuine(
   return checks.checks;
 }
 
-/** Each certificate that has an OCSP status, once, followed by its issuers. Leaves have none. */
-export function gpuOcspChains(devices: readonly GpuDevice[]): readonly (readonly Certificate[])[] {
-  const tails = devices.flatMap(({ chain }) => [1, 2, 3].map((from) => chain.slice(from)));
+/**
+ * Each certificate that has an OCSP status, once, followed by its issuers. Leaves have none.
+ *
+ * @param values adds the signers of the releases that the devices run
+ */
+export function gpuOcspChains(
+  devices: readonly GpuDevice[],
+  values?: GpuReferenceValues,
+): readonly (readonly Certificate[])[] {
+  const running = [...(values?.drivers ?? []), ...(values?.vbios ?? [])].filter((release) =>
+    devices.some(
+      ({ model, report }) =>
+        model === release.model &&
+        [report.driver, report.vbios].includes(release.version) &&
+        mismatchedIndexes(report, release).length === 0,
+    ),
+  );
+  const tails = [
+    ...devices.flatMap(({ chain }) => [1, 2, 3].map((from) => chain.slice(from))),
+    ...signerOcspChains(running),
+  ];
   return tails.filter(
     ([own], at) => own && tails.findIndex(([one]) => one && isSame(one, own)) === at,
   );

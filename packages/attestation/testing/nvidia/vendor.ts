@@ -278,3 +278,12 @@ function sized(lengthBytes: number, ...parts: readonly Uint8Array[]): Uint8Array
 function sha384(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(createHash('sha384').update(bytes).digest());
 }
+
+/** `SIMULATED_GPU_VALUES`, as if they came from RIMs of this signer. */
+export function simulatedValuesSignedBy({ chain }: GpuIssuer): GpuReferenceValues {
+  const signerChain = chain.map((one) => toPem('CERTIFICATE', one)).join('');
+  return {
+    drivers: SIMULATED_GPU_VALUES.drivers.map((one) => ({ ...one, signerChain })),
+    vbios: SIMULATED_GPU_VALUES.vbios.map((one) => ({ ...one, signerChain })),
+  };
+}

@@ -13,6 +13,7 @@ import { fieldsOf, printable } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { acceptedIn, measurementsOf, type Accepted } from '@witan/manifest';
 import { CliError } from '../errors.ts';
+import { hasAllSigners } from './gpu-items.ts';
 import { driversOf } from './platform-items.ts';
 import { subjectsOf, type Guests } from './subjects.ts';
 
@@ -60,7 +61,7 @@ const RULES: readonly (readonly [IsLooser, readonly string[]])[] = [
   [hasMore, ['tcbStatuses', 'advisoriesTolerated', 'developmentRoots', 'UEFI drivers']],
   [shortened, ['platformRequired', 'platformForbidden']],
   [olderAbi, ['policy.abiMinimum']],
-  [lowered, ['GPU attestation']],
+  [lowered, ['GPU attestation', 'revocation of GPU firmware']],
   [raised, ['gpus.ocspMaxAgeSeconds']],
   [fewerBits, ['mitigationMask']],
 ];
@@ -141,6 +142,7 @@ function flattened(values: ReferenceValues): Readonly<Record<string, unknown>> {
   const { policy, gpus: _gpus, ...rest } = fieldsOf(values);
   const gpus = values.gpus && {
     'GPU attestation': true,
+    'revocation of GPU firmware': hasAllSigners(values.gpus),
     'gpus.ocspMaxAgeSeconds': values.gpus.ocspMaxAgeSeconds ?? OCSP_LIFETIME_SECONDS,
   };
   const nested = Object.entries(fieldsOf(policy)).map(

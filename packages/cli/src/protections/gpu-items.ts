@@ -1,5 +1,6 @@
 /** What one entry of reference values, and the policy that it pins, say about GPUs. */
 import type { GpuFirmware, GpuReferenceValues } from '@witan/attestation';
+import { toHex, utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { firmwareNameOf } from '@witan/manifest';
 import { currentPod } from './conditions.ts';
@@ -31,7 +32,11 @@ export const GPU_ITEMS: Items<GpuUse> = {
       attestationOf(gpus, allowed, document),
       ...evidencePortOf(document),
       ['host', 'GPUs are checked only at each renewal, and DevTools mode is not detected'],
-      ['host', 'GPU firmware stays accepted after a revocation, until owners remove it'],
+      ...when(
+        !hasAllSigners(gpus),
+        'host',
+        'GPU firmware stays accepted after a revocation; run witan evidence gpu-values again',
+      ),
       ...when(
         ocspMaxAgeSeconds > DAY_SECONDS,
         'host',
@@ -59,7 +64,16 @@ export function summaryOfGpus({ drivers, vbios, ...rest }: GpuReferenceValues): 
   return { ...rest, drivers: drivers.map(nameOf), vbios: vbios.map(nameOf) };
 }
 
-const nameOf = (one: GpuFirmware): string => firmwareNameOf(one, nodeCrypto);
+/** Whether Coordinators check the signer of every release for revocation. */
+export function hasAllSigners({ drivers, vbios }: GpuReferenceValues): boolean {
+  return [...drivers, ...vbios].every(({ signerChain }) => signerChain !== undefined);
+}
+
+function nameOf(one: GpuFirmware): string {
+  const name = firmwareNameOf(one, nodeCrypto);
+  if (one.signerChain === undefined) return name;
+  return `${name}, signer chain sha256:${toHex(nodeCrypto.hash('sha256', utf8(one.signerChain)))}`;
+}
 
 function releases(list: readonly GpuFirmware[]): string {
   return [...new Set(list.map(({ model, version }) => `${model} ${version}`))].join(' or ');

@@ -133,7 +133,8 @@ describe('witan endorsements', () => {
       ok: false,
       missing: [{ key: 'intel-pck-crl/processor', code: 'ENDORSEMENTS_NOT_FOUND' }],
     });
-    expect(stderr).toContain('CLI_ENDORSEMENTS_INCOMPLETE');
+    expect(stderr).toContain('Warning: intel-pck-crl/processor: the service does not have');
+    expect(stderr.match(/\w*ENDORSEMENTS_\w+/g)).toEqual(['CLI_ENDORSEMENTS_INCOMPLETE']);
     expect(JSON.parse(await readFile(out, 'utf8'))).toMatchObject({ format: 'witan-endorsements' });
   });
 

@@ -9,6 +9,7 @@ import {
   GpuVendor,
   issueGpuCertificate,
   SIMULATED_GPU_VALUES,
+  simulatedValuesSignedBy,
   type OcspPlan,
 } from '@witan/attestation/testing';
 import { fromUtf8, utf8 } from '@witan/core';
@@ -107,7 +108,18 @@ describe('gpu-values', () => {
     ].flat();
     expect((await gpuValues(...argv))[0]).toBe(0);
     const written: unknown = JSON.parse(await fixture.desk.read('gpu-values.json'));
-    expect(written).toEqual({ ...SIMULATED_GPU_VALUES, ocspMaxAgeSeconds: 72 * 3600 });
+    expect(written).toEqual({ ...simulatedValuesSignedBy(signer), ocspMaxAgeSeconds: 72 * 3600 });
+    const exported = await fixture.desk.witan([
+      'endorsements',
+      'export',
+      `--gpu-values=${fixture.desk.path('gpu-values.json')}`,
+      `--out=${fixture.desk.path('bundle.json')}`,
+      `--endorsements=${fixture.desk.path('empty')}`,
+      `--mirror=ocsp=${url}`,
+      '--proxy=none',
+      ...argv.slice(-2),
+    ]);
+    expect(exported.stdout).toContain('nvidia-ocsp/');
     served.driver = { version: '535.86.09' };
     expect(await gpuValues(...argv)).toEqual(failure(2, 'the version in its ID'));
     served.driver = { measurements: { 7: ['ab'.repeat(48)] } };
@@ -201,6 +213,19 @@ describe('generate --gpu-values', () => {
       'CLI_DOWNGRADE_REFUSED',
     );
     expect((await fixture.generate(LLM + deployment('web'), ...VALUES, ...active)).code).toBe(0);
+  });
+
+  it('does not drop the signers of the firmware (I13)', async () => {
+    const values = simulatedValuesSignedBy(new GpuVendor().family);
+    const signed = await fixture.generate(
+      LLM,
+      '--gpu-values',
+      await fixture.write('signed.json', values),
+    );
+    expect(signed.stdout).not.toContain('stays accepted after a revocation');
+    expect((await fixture.generate(LLM, ...VALUES, ...(await keep()))).stdout).toContain(
+      'revocation of GPU firmware is loosened',
+    );
   });
 
   it('needs a guest that serves evidence', () => {

@@ -101,7 +101,7 @@ export class GpuRules {
     ].find(({ passed }) => !passed);
     if (failure !== undefined) return failure;
     // Only now, so that forged certificates cause no downloads.
-    const chains = gpuOcspChains(devices);
+    const chains = gpuOcspChains(devices, gpus);
     const fetched = (await endorsements?.ocspResponses?.(chains)) ?? [];
     // Simulated GPUs bring their own. Those of other pods could only cost signature checks (I10).
     const own = developmentRoots.length > 0 ? ocspResponses : [];

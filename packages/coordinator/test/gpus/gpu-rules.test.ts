@@ -1,6 +1,17 @@
 /** Roots and sources of OCSP responses; an integration test has the requests. */
-import { gpuNonce, parseReferenceValues, type ReferenceValues } from '@witan/attestation';
-import { gpuEvidenceOf, GpuVendor, SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
+import {
+  gpuNonce,
+  parseGpuReferenceValues,
+  parseReferenceValues,
+  type ReferenceValues,
+} from '@witan/attestation';
+import {
+  gpuEvidenceOf,
+  GpuVendor,
+  issueGpuCertificate,
+  SIMULATED_GPU_VALUES,
+  simulatedValuesSignedBy,
+} from '@witan/attestation/testing';
 import { nodeCrypto, systemClock } from '@witan/keys';
 import { expect, it, vi } from 'vitest';
 import { GpuRules, type GpuRulesOptions } from '../../src/gpus/gpu-rules.ts';
@@ -74,4 +85,28 @@ it('checks the signatures of forged evidence once, however many entries match (I
     return verify.mock.calls.length;
   };
   expect(await checksFor([entry, entry, entry])).toBe(await checksFor([entry]));
+});
+
+it.each(['drivers', 'vbios'] as const)('checks the signer of the running %s', async (kind) => {
+  const signer = issueGpuCertificate(vendor.root, 'RIM signer', []);
+  const signed = simulatedValuesSignedBy(signer)[kind];
+  const valuesWith = (releases: readonly object[]): ReferenceValues => ({
+    ...entry,
+    gpus: parseGpuReferenceValues({ ...entry.gpus, [kind]: releases }, ''),
+  });
+  const rated = (status: 'good' | 'revoked') =>
+    serving([vendor.ocsp(signer, vendor.root, { status })]);
+  const values = valuesWith(signed);
+  await check(rated('good'), undefined, values);
+  await expect(check(rated('revoked'), undefined, values)).rejects.toMatchObject({
+    code: 'GPU_REVOKED',
+  });
+  await expect(check({}, undefined, values)).rejects.toMatchObject({ code: 'GPU_OCSP_MISSING' });
+  const unused = { ...signed[0], version: '1' };
+  await check(rated('revoked'), undefined, valuesWith([unused, ...SIMULATED_GPU_VALUES[kind]]));
+  for (const signerChain of ['text', '-----BEGIN CERTIFICATE-----', 7]) {
+    expect(() => valuesWith([{ ...unused, signerChain }])).toThrow(
+      expect.objectContaining({ code: 'REFERENCE_VALUES_INVALID' }) as Error,
+    );
+  }
 });

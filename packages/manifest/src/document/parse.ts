@@ -41,7 +41,7 @@ import {
   readLabel,
 } from './names.ts';
 import { decodeOwnerKey, unfitKey } from './public-key.ts';
-import { hasAzure, hasDriversPcr, hasGpus } from './reference-kinds.ts';
+import { hasAzure, hasDriversPcr, hasGpus, hasGpuSigners } from './reference-kinds.ts';
 import { hasLaterSecrets, parseImportedSecrets, parseSecrets } from './secrets.ts';
 import { parseTokenIssuer } from './tokens.ts';
 import type {
@@ -152,6 +152,7 @@ export function* parseManifestSlices(
   const needsFifth =
     (applications ?? top.optional('deployers')) !== undefined ||
     guests.some(hasDriversPcr) ||
+    guests.some(hasGpuSigners) ||
     hasLaterIngress(mesh);
   const stateVersion = needsFifth ? REVISIONS_SINCE : withoutRevisions;
   yield;

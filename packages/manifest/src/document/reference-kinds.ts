@@ -15,3 +15,10 @@ export function hasAzure({ referenceValues }: Pick<Workload, 'referenceValues'>)
 export function hasDriversPcr({ referenceValues }: Pick<Workload, 'referenceValues'>): boolean {
   return referenceValues.some((values) => 'pcrs' in values && '2' in values.pcrs);
 }
+
+/** Whether any GPU firmware names its signer, which Witan 0.3.0 rejects. */
+export function hasGpuSigners({ referenceValues }: Pick<Workload, 'referenceValues'>): boolean {
+  return referenceValues
+    .flatMap(({ gpus }) => (gpus ? [...gpus.drivers, ...gpus.vbios] : []))
+    .some(({ signerChain }) => signerChain !== undefined);
+}

@@ -24,6 +24,7 @@ export const ENDORSEMENTS_COMMANDS: readonly Definition[] = [
     flags: {
       '--out <file>': required('the bundle to write'),
       '--for <evidence...>': 'include what is needed to verify these evidence files',
+      '--gpu-values <file>': 'include the status of the signers of this GPU firmware',
       '--product <name...>': 'include certificates and CRLs of Milan, Genoa or Turin',
       '--chip-id <hex>': 'include the VCEK of this chip; needs --tcb and one --product',
       '--tcb <parts>':

@@ -8,6 +8,7 @@ import {
   gpuOcspChains,
   INTEL_ROOTS,
   parseGpuEvidence,
+  signerOcspChains,
   SNP_PRODUCTS,
   type GpuDevice,
   type SnpProduct,
@@ -32,10 +33,12 @@ import { CliError, wrongOption } from '../../errors.ts';
 import { decodeContent } from '../evidence/encoding.ts';
 import { evidenceFileOf, readEvidenceBytes } from '../evidence/evidence-file.ts';
 import { nvidiaDocumentOf } from '../evidence/gpu/recognise.ts';
+import { readGpuValues } from '../evidence/gpu/values-file.ts';
 import { readTrustRoots, warnOfRoots } from '../evidence/trust-roots.ts';
 import { refuseExisting } from '../../files.ts';
 import { withInputFile, withOutputFile } from '../../temporary-file.ts';
 import { table, type Output } from '../../output/printer.ts';
+import { warningText } from '../../output/warning-text.ts';
 
 /** Options that all three commands take, as commander gives them. */
 export interface CacheOptions {
@@ -51,6 +54,7 @@ export interface CacheOptions {
 export interface ExportOptions extends CacheOptions {
   readonly out: string;
   readonly for?: readonly string[];
+  readonly gpuValues?: string;
   readonly product?: readonly string[];
   readonly chipId?: string;
   readonly tcb?: string;
@@ -77,9 +81,12 @@ export async function endorsementsExport(
     if (nvidia?.kind === 'evidence') devices.push(...parseGpuEvidence(nvidia.bytes).devices);
     else evidence.push(hardwareEvidence(evidenceFileOf(path, content).evidence));
   }
+  const gpus = options.gpuValues === undefined ? undefined : await readGpuValues(options.gpuValues);
+  const signers = signerOcspChains(gpus ? [...gpus.drivers, ...gpus.vbios] : []);
+  const ocspChains = [...gpuOcspChains(devices), ...signers];
   const store = await storeOptions(context, options, clock);
   const done = await withOutputFile(options.out, (path) =>
-    exportCommand({ store, file: path, requests, evidence, ocspChains: gpuOcspChains(devices) }),
+    exportCommand({ store, file: path, requests, evidence, ocspChains }),
   );
   const missing = done.gathered.filter(({ source }) => source === 'missing');
   const { file, bytes, sha256, manifest } = { ...done, file: options.out };
@@ -179,7 +186,7 @@ export async function storeOptions(
       tdx: { production: INTEL_ROOTS, development },
     },
     onEvent: (event) => {
-      if ('error' in event) printer.note(`${event.key}: ${describeError(event.error)}\n`);
+      if ('error' in event) printer.note(`Warning: ${event.key}: ${warningText(event.error)}\n`);
     },
   };
 }

@@ -58,7 +58,10 @@ function judgeDevices(bytes: Uint8Array, request: NvidiaRequest): NvidiaVerdict 
   const { now, nonce, addedRoots: developmentRoots = [], responses = [], values } = request;
   const { devices, ocspResponses } = parseGpuEvidence(bytes);
   const all = [...responses, ...ocspResponses.map(parseOcspResponse)];
-  const { checks, unrated } = revocationOf(gpuOcspChains(devices), { ...request, responses: all });
+  const { checks, unrated } = revocationOf(gpuOcspChains(devices, values), {
+    ...request,
+    responses: all,
+  });
   const genuine = [
     ...checkGpusGenuine(devices, { now, nonce, developmentRoots, crypto: nodeCrypto }),
     ...checkTopology(devices),

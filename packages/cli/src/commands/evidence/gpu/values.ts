@@ -7,6 +7,7 @@ import {
   mismatchedIndexes,
   parseGpuReferenceValues,
   parseOcspResponse,
+  toPem,
   type Check,
   type GpuDevice,
   type GpuFirmware,
@@ -114,7 +115,9 @@ function releasesOf(
   rims: readonly FoundRim[],
   devices: readonly GpuDevice[],
 ): Pick<GpuReferenceValues, 'drivers' | 'vbios'> {
-  const all = rims.flatMap(({ rim: { firmware } }) => {
+  const all = rims.flatMap(({ rim }) => {
+    const signerChain = rim.chain.map(({ der }) => toPem('CERTIFICATE', der)).join('');
+    const firmware = { ...rim.firmware, signerChain };
     const models = devices
       .filter(({ report }) => [report.driver, report.vbios].includes(firmware.version))
       .filter(({ report }) => mismatchedIndexes(report, firmware).length === 0)
