@@ -67,3 +67,28 @@ it("refuses initdata that does not fit into Azure's user data", () => {
   expect(() => transform(peerPod(large), SETTINGS)).toThrow(advising('user data'));
   expect(transform(pod(large), SETTINGS).workloads).toHaveLength(1);
 });
+
+it('closes the evidence port, unless the owner opens it', () => {
+  const isBlocked = (yaml: string) =>
+    textsOf(yaml).get('witan.json')?.includes('blocksEvidencePort');
+  const key = 'witan.dev/block-evidence-port';
+  const pods = [
+    peerPod(),
+    pod('', `  annotations: {${key}: "true"}\n`),
+    peerPod('', `${key}: "false"`),
+    pod(),
+  ];
+  expect(pods.map(isBlocked)).toEqual([true, true, false, false]);
+  const nonRoot = peerPod('    securityContext: {runAsNonRoot: true, runAsUser: 7}\n');
+  expect(policyOf(nonRoot).containers).toMatchObject({
+    'witan-initializer': { uid: 0, gids: [15006], capabilities: ['NET_ADMIN'] },
+    'witan-renewer': { gids: [15006], capabilities: [] },
+  });
+  expect(() => textsOf(peerPod('    env: [{name: WITAN_RENEW, value: "true"}]\n'))).toThrow(
+    advising(key),
+  );
+  const inGroup = '    securityContext: {runAsUser: 7, runAsGroup: 15006}\n';
+  expect(() => textsOf(peerPod(inGroup))).toThrow(advising('15006'));
+  const edited = { pod: policyOf(pod(inGroup)), settings: { blocksEvidencePort: true }, spec: {} };
+  expect(unmetConditions(edited).evidencePort).toHaveLength(1);
+});

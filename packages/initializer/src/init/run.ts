@@ -3,7 +3,7 @@
  * writes the certificate and secrets, and opens the start gate.
  */
 import { MESH_RESOLVER_FILE } from '@witan/manifest';
-import { loadFirewall } from '../mesh/firewall.ts';
+import { blockEvidencePort, loadFirewall } from '../mesh/firewall.ts';
 import { EXIT_GAVE_UP, EXIT_OK } from '../shared/exit-codes.ts';
 import { copyChecked } from '../shared/files/contents.ts';
 import { writeOutput } from '../shared/files/files.ts';
@@ -37,6 +37,7 @@ export async function preparePod(invocation: Invocation): Promise<WorkloadInitda
   const { settings, profile, contentDirectories } = invocation;
   const initdata = await loadInitdata(invocation);
   if (initdata.mesh !== undefined) loadFirewall(initdata.mesh, profile === 'production');
+  else if (initdata.blocksEvidencePort) blockEvidencePort();
   const access = { modes: initdata.modes, group: settings.outputGroup };
   await copyChecked(initdata.contents, contentDirectories, access);
   return initdata;

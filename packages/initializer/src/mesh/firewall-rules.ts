@@ -23,6 +23,7 @@ const OUTGOING = 1;
 const INCOMING = 2;
 
 const SYN = 'tcp flags & (syn | ack | rst | fin) == syn';
+const NO_EVIDENCE = `tcp dport ${MESH_PORTS.evidence} fib daddr type local reject with tcp reset`;
 const NEIGHBOR_DISCOVERY =
   'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert,' +
   ' mld-listener-query, mld-listener-report, mld2-listener-report }';
@@ -48,12 +49,21 @@ const RANGES = [
  * @param hasGuest whether the guest's own programs can be told from containers, and may pull images
  */
 export function firewallRules(settings: MeshFirewall, hasGuest: boolean): string {
-  const chains = [
+  return table([
     ...incomingChains(settings, hasGuest),
     ...senderChains(settings, hasGuest),
     ...outgoingChains(settings),
     chain('forward', 'filter hook forward priority filter; policy drop', []),
-  ];
+  ]);
+}
+
+/** The only rule of a pod outside the mesh: just Witan's programs reach the evidence service. */
+export function evidencePortRules(): string {
+  const rule = `meta skgid != ${MESH_GROUP} ${NO_EVIDENCE}`;
+  return table([chain('evidence', 'filter hook output priority filter', [rule])]);
+}
+
+function table(chains: readonly string[]): string {
   return `table inet witan\nflush table inet witan\ntable inet witan {\n${chains.join('')}}\n`;
 }
 
@@ -94,11 +104,7 @@ function incomingChains(settings: MeshFirewall, hasGuest: boolean): readonly str
 
 function senderChains({ evidence }: MeshFirewall, hasGuest: boolean): readonly string[] {
   return [
-    chain('application', undefined, [
-      'ct mark != 0 drop',
-      !evidence && `tcp dport ${MESH_PORTS.evidence} fib daddr type local reject with tcp reset`,
-      'accept',
-    ]),
+    chain('application', undefined, ['ct mark != 0 drop', !evidence && NO_EVIDENCE, 'accept']),
     // A registry can redirect a pull to any address, so the guest may not connect to the pod.
     chain('guest', undefined, [
       `meta mark set ${GUEST}`,

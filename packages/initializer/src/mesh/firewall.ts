@@ -1,9 +1,9 @@
-/** Loads the firewall of a meshed pod. Nothing removes it, so it outlasts a dead proxy. */
+/** Loads the firewall of a pod. Nothing removes it, so it outlasts a dead proxy. */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import type { MeshFirewall } from '@witan/manifest';
 import { InitializerError } from '../errors.ts';
-import { firewallRules } from './firewall-rules.ts';
+import { evidencePortRules, firewallRules } from './firewall-rules.ts';
 
 const NFT = '/usr/sbin/nft';
 /** Exists in every cgroup of version 2 except the root, so only in a cgroup namespace. */
@@ -23,8 +23,17 @@ export function loadFirewall(settings: MeshFirewall, needsGuest: boolean): void 
     const fields = { expected: OWN_CGROUP, found: 'no such file' };
     throw new InitializerError('INITIALIZER_MESH_FAILED', message, { fields });
   }
+  loadRules(firewallRules(settings, hasGuest));
+}
+
+/** For a pod outside the mesh. @throws InitializerError INITIALIZER_MESH_FAILED */
+export function blockEvidencePort(): void {
+  loadRules(evidencePortRules());
+}
+
+function loadRules(rules: string): void {
   // As an argument: Node's standard input is a socket, which `nft -f -` cannot open.
-  const { status, stderr, error } = spawnSync(NFT, [firewallRules(settings, hasGuest)], {
+  const { status, stderr, error } = spawnSync(NFT, [rules], {
     env: {},
     encoding: 'utf8',
     timeout: TIMEOUT_MS,

@@ -7,6 +7,7 @@ import { KubernetesError } from '../errors.ts';
 import type { PodPolicy } from '../policy/document.ts';
 import { isWellFormed } from '../policy/well-formed.ts';
 import type { Guest, Problems } from './condition.ts';
+import { evidencePortProblems } from './evidence-port.ts';
 import { boundFileProblems, placeholderProblems } from './launcher.ts';
 import { meshProblems } from './mesh.ts';
 import { mountOrderProblems } from './mount-order.ts';
@@ -24,6 +25,7 @@ export interface UnmetConditions {
   readonly startGate: Problems;
   readonly mountOrder: Problems;
   readonly mesh: Problems;
+  readonly evidencePort: Problems;
   readonly encryptedVolumes: Problems;
   readonly contents: Problems;
 }
@@ -39,6 +41,7 @@ export function unmetConditions(guest: Guest): UnmetConditions {
     startGate: startGateProblems(guest),
     mountOrder: mountOrderProblems(guest.pod),
     mesh: meshProblems(guest),
+    evidencePort: evidencePortProblems(guest),
     encryptedVolumes: encryptedVolumeProblems(guest),
     contents: [...contentProblems(guest), ...placeholderProblems(guest)],
   };

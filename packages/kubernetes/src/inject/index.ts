@@ -29,6 +29,7 @@ import {
   type PodInput,
   type Requested,
 } from './injector.ts';
+import { evidenceFirewall, evidencePort } from './evidence-port.ts';
 import { launcher } from './launcher.ts';
 import { mesh } from './mesh.ts';
 import { mixedProjections } from './volumes/mixed-projections.ts';
@@ -45,6 +46,7 @@ import type { Container, PodSpec } from '../objects/api-types.ts';
 /** All injectors, in the order in which they run. */
 export const INJECTORS: readonly Injector[] = [
   peerPods,
+  evidencePort,
   optionalObjects,
   protectedVariables,
   imageSettings,
@@ -63,6 +65,7 @@ export const INJECTORS: readonly Injector[] = [
   encryptedVolumes,
   transit,
   mesh,
+  evidenceFirewall,
   certificate,
   secrets,
   imagePulls,

@@ -11,6 +11,7 @@ import { isDnsName, isLabel, type MeshEndpoint, type MeshSettings } from '@witan
 import type { Annotation } from '../annotations.ts';
 import { asFields, asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
+import type { Container } from '../objects/api-types.ts';
 import { earlierSettings } from '../objects/guest-texts.ts';
 import {
   checkPort,
@@ -155,7 +156,10 @@ function mountNameFiles({ settings }: PodDraft, container: InputContainer): void
 }
 
 /** The firewall lets the mesh's group leave the pod. */
-function checkGroups({ spec, source, isEnforced }: PodDraft, container: InputContainer): void {
+export function checkGroups(
+  { spec, source, isEnforced }: PodDraft,
+  container: InputContainer,
+): void {
   const unknown = { user: { uid: 0, gid: 0, groups: [] } };
   const image = isEnforced ? source.imageOf(requiredField(container, 'image')) : unknown;
   const { gids, groups, moreGroups } = usersOf(container, spec, image);
@@ -191,16 +195,25 @@ function isApiServerElsewhere({ name, port }: MeshEndpoint): boolean {
   return /^kubernetes\.default(\.svc(\..+)?)?$/.test(name) && port !== API_SERVER.port;
 }
 
-function equipOwnContainers({ own }: PodDraft): void {
-  for (const name of [INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME]) {
-    const container = own.get(name);
-    if (container === undefined) continue;
+/** Lets the initializer load a firewall. @returns the containers that the firewall exempts */
+export function passFirewall({ own }: PodDraft): readonly Container[] {
+  const exempt = [INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME].flatMap(
+    (name) => own.get(name) ?? [],
+  );
+  for (const container of exempt) {
     const context = (container.securityContext ??= {});
     context.runAsGroup = MESH_GROUP;
+    if (container.name === INITIALIZER_NAME)
+      context.capabilities = { drop: ['ALL'], add: ['NET_ADMIN'] };
+  }
+  return exempt;
+}
+
+function equipOwnContainers(pod: PodDraft): void {
+  for (const container of passFirewall(pod)) {
     // The firewall allows the group only TCP.
     addVariables(container, { RES_OPTIONS: 'use-vc' });
-    if (name === INITIALIZER_NAME) context.capabilities = { drop: ['ALL'], add: ['NET_ADMIN'] };
-    if (name !== RENEWER_NAME) continue;
+    if (container.name !== RENEWER_NAME) continue;
     addVariables(container, { NODE_OPTIONS: MESH_NODE_OPTIONS });
     const httpGet = { port: MESH_PORTS.status, path: '/ready' };
     container.startupProbe = { httpGet, periodSeconds: 1, failureThreshold: STARTUP_ATTEMPTS };

@@ -89,7 +89,7 @@ function needsRenewer(pod: PodDraft, isNative: boolean): boolean {
 }
 
 /** Other programs have a `--renew` option too, so the option alone proves nothing. */
-function runsRenewal(container: Located<Fields>): boolean {
+export function runsRenewal(container: Located<Fields>): boolean {
   const variables = new Map(
     optionalList(container, 'env')
       .map(asFields)

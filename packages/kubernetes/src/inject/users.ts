@@ -26,7 +26,7 @@ export interface InitializerUser {
 
 /**
  * Where the pod allows it, the initializer is root if it needs to be: to reach the configfs on real
- * hardware, or to read and copy root's private files. In the mesh it is always root, because
+ * hardware, or to read and copy root's private files. With a firewall it is always root, because
  * NET_ADMIN has no effect for another user.
  */
 export function initializerUser(pod: PodDraft): InitializerUser {
@@ -36,7 +36,8 @@ export function initializerUser(pod: PodDraft): InitializerUser {
     applications.map((container) => inContext(container, name) ?? inContext(spec, name));
   const users = new Set(settingOf('runAsUser'));
   const allowsRoot = !settingOf('runAsNonRoot').every((value) => value === true);
-  const isRoot = source.isMeshed === true || (needsRoot && allowsRoot);
+  const hasFirewall = source.isMeshed === true || pod.measured.blocksEvidencePort === true;
+  const isRoot = hasFirewall || (needsRoot && allowsRoot);
   const [user] = users;
   const isOneUser = users.size === 1 && typeof user === 'number' && user > 0;
   // For a user that the image lacks, CRI-O mounts an /etc/passwd, which the policy refuses.
