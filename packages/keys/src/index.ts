@@ -139,7 +139,6 @@ export {
   usesProcessorKey,
   type SealingSettings,
 } from './sealing-settings.ts';
-export { isLoginHostReadable } from './login-exposure.ts';
 export {
   certificatePem,
   createIncarnationIdentity,

@@ -53,6 +53,7 @@ export { EMPTY_GUEST_FILE, INITIALIZER_NAME, LOGS_NAME, OUTPUT_PATH } from './ob
 export {
   CONTAINER as COORDINATOR_NAME,
   coordinatorDemand,
+  coordinatorTexts,
   RUNTIME_CLASSES,
 } from './install/stateful-set.ts';
 export * from './objects/network.ts';

@@ -1,7 +1,7 @@
 /** Conditions under which a real guest cannot pull its images. It reports none of them clearly. */
 import { CLOSED_PROXY_URL, type NetworkSettings } from '@witan/kubernetes';
 import { CliError } from '../errors.ts';
-import { parseToml, type TomlTable } from './toml.ts';
+import { parseToml, type TomlTable, type TomlValue } from './toml.ts';
 
 const LOOPBACK = /^((?:(?:[\w.-]+\.)?localhost|127(?:\.\d+){3}|0\.0\.0\.0|\[::1\])(?::\d+)?)\//i;
 const KEY_BROKER_CLIENT = 'a table [kbc] with a name, such as "offline_fs_kbc"';
@@ -22,16 +22,34 @@ export function loopbackWarnings(
   });
 }
 
+/** A value of `aa.toml` or `cdh.toml`. A file that is absent or is not TOML has none. */
+export function guestValue(text = '', ...path: readonly string[]): TomlValue | undefined {
+  try {
+    let value: TomlValue | undefined = parseToml(text, '');
+    for (const key of path) value = value instanceof Map ? value.get(key) : undefined;
+    return value;
+  } catch (error) {
+    if (error instanceof CliError) return undefined;
+    throw error;
+  }
+}
+
+/** Why pulls can use plain HTTP, if they can. @param image the table `[image]` of `cdh.toml` */
+export function plainHttpCause(image: TomlValue | undefined): string | undefined {
+  const proxies = image instanceof Map ? image.get('image_pull_proxy') : undefined;
+  if (!(proxies instanceof Map) || proxies.get('http_proxy') !== CLOSED_PROXY_URL)
+    return 'without a generated cdh.toml';
+  return (proxies.get('no_proxy') ?? '') === '' ? undefined : 'for the exceptions from its proxy';
+}
+
 /**
  * A warning if a registry can send the pod's image client to the pod's own ports.
  *
  * @param image the table `[image]` of the pod's `cdh.toml`
  */
 export function redirectWarnings(pod: string, image: TomlTable | undefined): readonly string[] {
-  const proxies = image?.get('image_pull_proxy');
-  const isBlocked = proxies instanceof Map && proxies.get('http_proxy') === CLOSED_PROXY_URL;
-  if (isBlocked && (proxies.get('no_proxy') ?? '') === '') return [];
-  const cause = isBlocked ? 'for the exceptions from its proxy' : 'without a generated cdh.toml';
+  const cause = plainHttpCause(image);
+  if (cause === undefined) return [];
   return [
     `${pod} allows plain HTTP ${cause}, so a registry may redirect a pull to the pod's own ` +
       'ports; put it in the mesh, or see docs/install/network.md#redirected-pulls',

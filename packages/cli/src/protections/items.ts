@@ -1,7 +1,7 @@
 /** The items of the list of protections that follow from a guest's initdata. */
 import { posix } from 'node:path';
 import { fieldsOf, isObject } from '@witan/core';
-import { isLoginHostReadable, parseSealingSettings } from '@witan/keys';
+import { parseSealingSettings } from '@witan/keys';
 import {
   coordinatorProblems,
   describeLostWrites,
@@ -17,6 +17,7 @@ import {
 import { describeBinding } from './binding.ts';
 import { currentPod, isInPlace, unmetIn } from './conditions.ts';
 import type { Initdata } from './documents.ts';
+import { loginExposure } from './login-exposure.ts';
 import { PROCESSOR_KEY_RISK } from './processor-key.ts';
 
 /**
@@ -46,8 +47,9 @@ export function missingFor(problems: readonly string[] = [], loss: string): read
  * as an exception of the mesh.
  */
 export function evidencePortOf(document: Initdata | undefined): readonly Statement[] {
+  if (document === undefined || isObject(document.settings['mesh'])) return [];
   return when(
-    document !== undefined && !isObject(document.settings['mesh']),
+    document.settings['blocksEvidencePort'] !== true || !isInPlace(document, 'evidencePort'),
     'host',
     'its programs can get the guest’s evidence on port 8006, ' +
       'so a server-side request forgery reveals the pod’s secrets',
@@ -127,7 +129,8 @@ export const COORDINATOR_ITEMS: Items<Initdata> = {
     const pod = currentPod(initdata);
     return missingFor(pod && coordinatorProblems(pod), 'not a pod that witan install writes');
   },
-  sealing: ({ settings, texts }) => {
+  sealing: (initdata) => {
+    const { settings, texts } = initdata;
     if (settings['sealing'] === undefined) {
       return [['ok', 'no sealing provider: only owners can unseal the cluster']];
     }
@@ -135,9 +138,11 @@ export const COORDINATOR_ITEMS: Items<Initdata> = {
     if ('field' in sealing) return [['missing', 'the sealing provider is of an unknown kind']];
     if (!('login' in sealing)) return PROCESSOR_KEY;
     const what = `sealing provider ${sealing.addresses.join(', ')}, key ${sealing.key}`;
-    return isLoginHostReadable(sealing.login, texts.get('aa.toml'))
-      ? [['missing', `${what}: the host can read the login, and decrypt the seed with it`]]
-      : [['ok', `${what}: only an attested guest can log in`]];
+    const cause = loginExposure(sealing.login, texts, currentPod(initdata)?.peerPod === true);
+    const risk = 'the host can read the login, and decrypt the seed with it';
+    return cause === undefined
+      ? [['ok', `${what}: only an attested guest can log in`]]
+      : [['missing', `${what}: ${risk}, because of ${cause}`]];
   },
   'floor-keeper': ({ settings: { floorKeeper, sealing } }) => {
     if (floorKeeper !== undefined) {

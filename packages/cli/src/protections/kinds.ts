@@ -23,7 +23,7 @@ type Row = readonly [id: string, label: string, remedy: string, text?: RegExp];
 
 const AGAIN = 'generate again with this release, roll out, and retire the old pods';
 const ENCRYPT = 'set the annotation witan.dev/encrypted-volumes';
-const CLOSE_PORT = 'generate with --mesh, or make the programs block 127.0.0.1:8006';
+const CLOSE_PORT = 'generate with --mesh, or set witan.dev/block-evidence-port: "true"';
 const ONLY_TOKEN =
   /^container [\w-]+: [a-z ]+ \/var\/run\/secrets\/kubernetes\.io\/serviceaccount$/;
 
@@ -123,6 +123,7 @@ const EXPOSED: readonly Row[] = [
   ['devices', 'block devices', ENCRYPT],
   ['gpu', 'evidence port', CLOSE_PORT],
   ['peer-pod', 'evidence port', CLOSE_PORT],
+  ['redirected-pulls', 'redirected pulls', 'generate with --mesh, or see docs/install/network.md'],
   ['sealed-variables', 'sealed variables', 'make the program refuse a value that is still sealed'],
   [
     'mesh',

@@ -19,6 +19,7 @@ import { LOG_ITEMS } from './log-items.ts';
 import { callsOf, changedCalls, exceptionsOf, membershipOf } from './mesh.ts';
 import { PEER_POD_ITEMS } from './peer-pod-items.ts';
 import { PLATFORM_ITEMS } from './platform-items.ts';
+import { PULL_ITEMS } from './pull-items.ts';
 import { adviceOn } from './retired.ts';
 import { SECRET_ITEMS, TOKEN_ITEMS } from './secret-items.ts';
 import { COORDINATORS, labelOf, subjectsOf, type Guests } from './subjects.ts';
@@ -110,13 +111,13 @@ function findingsOf(
   const document = documents.get(configurationOf(values));
   const items = subject === COORDINATORS ? COORDINATOR_ITEMS : WORKLOAD_ITEMS;
   const own = document === undefined ? [UNKNOWN_INITDATA] : apply(items, document);
+  const isBareMetal = isRealHardware(values) && !('hardware' in values);
   return [
     ...supported([...own, ...apply(GPU_ITEMS, { gpus: values.gpus, document })]),
     ...apply(PLATFORM_ITEMS, values),
     ...apply(PEER_POD_ITEMS, { values, document }),
-    ...(isRealHardware(values) && !('hardware' in values)
-      ? apply(LAUNCH_ITEMS, launchesOf(values, documents))
-      : []),
+    ...(isBareMetal && document && subject !== COORDINATORS ? apply(PULL_ITEMS, document) : []),
+    ...(isBareMetal ? apply(LAUNCH_ITEMS, launchesOf(values, documents)) : []),
   ];
 }
 

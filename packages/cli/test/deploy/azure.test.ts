@@ -105,8 +105,8 @@ it.each([
     workloads: { cloud: { referenceValues: [AZURE] }, metal: { referenceValues: [GUEST] } },
   });
   expect(subjectsOf(said, 'pod-image', 'host')).toEqual(onAzure);
-  // The evidence port.
-  expect(subjectsOf(said, 'peer-pod', 'host')).toEqual(['cloud']);
+  expect(subjectsOf(said, 'peer-pod', 'host')).toEqual([]);
+  expect(subjectsOf(said, 'redirected-pulls', 'host')).toEqual(['metal']);
   for (const id of ['peer-pod', 'own-containers', 'start-gate'])
     expect(subjectsOf(said, id, 'missing')).toEqual([]);
 });

@@ -303,10 +303,13 @@ describe('install --settings', () => {
       const first = await onHardware({ sealing: attested, ...texts });
       const next = await onHardware(undefined, '--replicas', '5', '--upgrade-from', values);
       for (const { stdout, stderr } of [first, next]) {
-        expect(stderr).not.toMatch(/Warning: (?!without --owner)/);
+        expect(stderr).not.toMatch(/Warning: (?!without --owner|.* lack the kernel command line)/);
         const annotation = /H4sI[\w+/=]+/.exec(stdout)?.[0] ?? '';
         const measured = readInitdata(gunzipSync(Buffer.from(annotation, 'base64')));
-        expect(Object.fromEntries(measured)).toMatchObject(texts);
+        expect(Object.fromEntries(measured)).toMatchObject({
+          ...texts,
+          'cdh.toml': `${texts['cdh.toml']}\n[image.image_pull_proxy]\nhttp_proxy = "http://127.0.0.1:0"\n`,
+        });
       }
     });
 

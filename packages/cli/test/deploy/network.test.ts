@@ -133,6 +133,28 @@ it('keeps the proxy of the kernel command line, which cdh.toml would replace', a
   expect(entryOf((await kata.install('snp', MIRROR)).stdout)).toContain('"http://site:1"');
 });
 
+it.each([
+  ['agent.aa_kbc_params=cc_kbc::http://trustee', 2, 'a key broker without https'],
+  ['agent.no_proxy=registry', 2, 'pulls that allow plain HTTP'],
+  ['agent.aa_kbc_params=cc_kbc::https://trustee', 0, ''],
+])('judges a Vault login with %s (I13)', async (parameter, code, cause) => {
+  const kata = await KataFixture.on(desk);
+  const dropIn = await kata.dropIn(`[hypervisor.qemu]\nkernel_params = "${parameter}"\n`);
+  await kata.measure(SNP_RS, ...TCB, '--max-vcpus=2', ...dropIn);
+  const settings = await desk.write('settings.json', {
+    'aa.toml': 'token_configs.kbs.url = "https://trustee"\n',
+    sealing: {
+      provider: 'vault-transit',
+      address: 'https://vault',
+      certificateAuthorities: rootCertificates[0],
+      key: 'witan',
+      login: { method: 'jwt', role: 'r', jwtUrl: 'http://127.0.0.1:8006/aa/token?token_type=kbs' },
+    },
+  });
+  const said = await kata.install('snp', `--settings=${settings}`);
+  expect([said.code, said.stderr]).toEqual([code, expect.stringContaining(cause)]);
+});
+
 it('takes no pull settings from fewer owners than the threshold (I13)', async () => {
   await install('--endorsements-offline');
   await generate();

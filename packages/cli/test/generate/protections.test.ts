@@ -12,9 +12,10 @@ import { describeDiff } from '../../src/approvals/changes.ts';
 import { enforcementOf } from '../../src/commands/verify/policies.ts';
 import { inCluster, type ClusterFacts } from '../../src/protections/cluster-items.ts';
 import { documentsOf } from '../../src/protections/documents.ts';
-import { COORDINATOR_ITEMS, WORKLOAD_ITEMS } from '../../src/protections/items.ts';
+import { COORDINATOR_ITEMS, evidencePortOf, WORKLOAD_ITEMS } from '../../src/protections/items.ts';
 import { LAUNCH_ITEMS } from '../../src/protections/launches.ts';
 import { PLATFORM_ITEMS } from '../../src/protections/platform-items.ts';
+import { PULL_ITEMS } from '../../src/protections/pull-items.ts';
 import { attestedReplicas } from '../../src/protections/replicas.ts';
 import {
   describeReview,
@@ -37,6 +38,14 @@ const TDX = {
   minimumTcbEvaluationDataNumber: 17,
 };
 const FROM_SECRET = { valueFrom: { secretKeyRef: { name: 'login', key: 'word' } } };
+
+const HUB = `[kbc]
+name = "cc_kbc"
+url = "https://kbs"
+[image.image_pull_proxy]
+http_proxy = "http://127.0.0.1:0"
+`;
+const SAFE_TEXTS = { 'aa.toml': '[token_configs.kbs]\nurl = "https://kbs"\n', 'cdh.toml': HUB };
 
 interface Pod {
   readonly app?: object;
@@ -329,9 +338,10 @@ describe('Coordinators', () => {
     certificateAuthorities: rootCertificates[0],
     key: 'witan',
   };
+  const jwtUrl = 'http://127.0.0.1:8006/aa/token?token_type=kbs';
   const attested = {
     ...vault,
-    login: { method: 'jwt', role: 'r', jwtUrl: 'http://127.0.0.1:1/t' },
+    login: { method: 'jwt', role: 'r', jwtUrl },
   };
   const readable = { ...vault, login: { method: 'kubernetes', role: 'r' } };
   const floorKeeper = { endpoints: ['https://etcd.example.com:2379'] };
@@ -343,10 +353,27 @@ describe('Coordinators', () => {
     [{ sealing: readable, floorKeeper }, ['sealing']],
   ])('are judged by provider and keeper (%#)', (settings, ids) => {
     const json = JSON.stringify({ kind: 'Coordinator', ...settings });
-    const aa = 'url = "https://kbs.example.com"\n';
-    const text = fromUtf8(writeInitdata({ [SETTINGS_ENTRY]: json, 'aa.toml': aa }));
+    const text = fromUtf8(writeInitdata({ [SETTINGS_ENTRY]: json, ...SAFE_TEXTS }));
     const found = missingIds(reviewOf(manifestOf(valuesOf(text)), documents(text)));
     expect(found).toEqual(['policy', 'binding', ...ids]);
+  });
+
+  it.each([
+    ['a jwtUrl other', 'type=kbs', 'type=coco_as'],
+    ['a jwtUrl other', 'type=kbs', 'type=kbs&token_type=coco_as'],
+    ['aa.toml without https', 'configs.kbs', 'configs.coco_as'],
+    ['aa.toml without https', '[token_configs', '[[token_configs'],
+    ['a key broker without https', 'https://kbs"\n[image', '\\u0068ttp://kbs"\n[image'],
+    ['image pulls', /"cdh.toml".*/s, ''],
+    ['image pulls', 'http_proxy', 'no_proxy = "a"\nhttp_proxy'],
+  ])('expose their login through %s (%#)', (cause, from, to) => {
+    const json = JSON.stringify({ kind: 'Coordinator', sealing: attested });
+    const text = fromUtf8(writeInitdata({ [SETTINGS_ENTRY]: json, ...SAFE_TEXTS })).replace(
+      from,
+      to,
+    );
+    const found = missingIn(reviewOf(manifestOf(valuesOf(text)), documents(text)));
+    expect(found.find(({ id }) => id === 'sealing')?.text).toContain(cause);
   });
 
   it('show the code that their policy lets the host choose or run', async () => {
@@ -526,9 +553,33 @@ it('has every item in the manual', () => {
     ...WORKLOAD_ITEMS,
     ...PLATFORM_ITEMS,
     ...LAUNCH_ITEMS,
+    ...PULL_ITEMS,
     ...VOLUME_ITEMS,
     ...SECRET_ITEMS,
     ...TOKEN_ITEMS,
   });
   expect(ids.filter((id) => !page.includes(`\`${id}\``))).toEqual([]);
+});
+
+it.each([
+  [false, HUB, {}],
+  [true, `${HUB}no_proxy = "registry"\n`, {}],
+  [true, '[kbc]\n', {}],
+  [true, 'not TOML\n', {}],
+  [false, '[kbc]\n', { mesh: {} }],
+])('reports that a registry can redirect a pull: %s (%#)', (isListed, hub, settings) => {
+  const json = JSON.stringify({ kind: 'Workload', ...settings });
+  const text = fromUtf8(writeInitdata({ [SETTINGS_ENTRY]: json, 'cdh.toml': hub }));
+  const { items } = reviewOf(guests([text]), documents(text));
+  expect(items.some(({ id }) => id === 'redirected-pulls')).toBe(isListed);
+});
+
+it('reports the evidence port unless a policy enforces its firewall', async () => {
+  const annotations = { 'witan.dev/block-evidence-port': 'true' };
+  const texts = await Promise.all(
+    [{}, { annotations }, { annotations, config: null }].map((one) => initdata(one)),
+  );
+  expect([...documents(...texts).values()].map((one) => evidencePortOf(one).length)).toEqual([
+    1, 0, 1,
+  ]);
 });

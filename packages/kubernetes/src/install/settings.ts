@@ -78,6 +78,8 @@ export interface InstallSettings {
   readonly network?: NetworkSettings | undefined;
   /** The kernel command line of the Coordinators' guest, if it is known. */
   readonly commandLine?: string | undefined;
+  /** Keeps image pulls from plain HTTP, even without other image settings. */
+  readonly blocksHttp?: boolean;
   /** Whether the Coordinators serve the key broker. */
   readonly keyBroker?: boolean;
   /** Lets Coordinators start on a TDX kernel that cannot verify the initdata. */

@@ -144,19 +144,25 @@ export function annotationsOf(annotation: string): Fields {
   return { [INITDATA_ANNOTATION]: annotation };
 }
 
+/** The files for the guest components in the Coordinators' initdata. */
+export function coordinatorTexts(settings: InstallSettings): Readonly<Record<string, string>> {
+  const { tee, network, blocksHttp, guestTexts, commandLine = '' } = settings;
+  const kernel = kernelParameters(commandLine);
+  return {
+    ...(isOnAzure(tee) && PEER_POD_TEXTS),
+    ...guestTexts,
+    ...pullTexts({ ...network, blocksHttp }, kernel, guestTexts?.['cdh.toml']),
+  };
+}
+
 function initdataOf(settings: InstallSettings, spec: Fields): Uint8Array {
   const { name, namespace, tee, developmentRoots, peers, sealing, floorKeeper } = settings;
-  const { network, guestTexts, commandLine = '' } = settings;
+  const { network } = settings;
   const subject = { workload: name, namespace, kind: 'StatefulSet', name };
   const policy = policyDocument({ ...subject, ...(network && { network }) }, spec);
   const agentPolicy = tee === 'simulated' ? undefined : coordinatorPolicy(settings, spec);
-  const others = {
-    ...(isOnAzure(tee) && PEER_POD_TEXTS),
-    ...guestTexts,
-    ...pullTexts(network ?? {}, kernelParameters(commandLine), guestTexts?.['cdh.toml']),
-  };
   return podInitdata(
-    { policy, agentPolicy, others },
+    { policy, agentPolicy, others: coordinatorTexts(settings) },
     {
       kind: 'Coordinator',
       slots: slotsOf(settings),

@@ -92,10 +92,17 @@ async function reinstall(
   const images = isMeasured ? undefined : imagesOf(contents, installed);
   const resolved = await resolveInstallation(context, all, simulatedTee, installed, images);
   // A backup omits the policy, so only the digest shows the container runtime.
-  const made = CONTAINER_RUNTIMES.map((containerRuntime) => {
-    const settings = { ...resolved.settings, peers, containerRuntime };
-    return { settings, installation: installation(settings), replaced: [] };
-  }).find((one) => one.installation.hostData === contents.initdataDigest);
+  const variants = CONTAINER_RUNTIMES.flatMap((containerRuntime) => [
+    { containerRuntime },
+    // Version 0.3.0 did not block plain HTTP for `jwtUrl`.
+    ...(resolved.settings.blocksHttp === true ? [{ containerRuntime, blocksHttp: false }] : []),
+  ]);
+  const made = variants
+    .map((variant) => {
+      const settings = { ...resolved.settings, peers, ...variant };
+      return { settings, installation: installation(settings), replaced: [] };
+    })
+    .find((one) => one.installation.hostData === contents.initdataDigest);
   if (made === undefined) throw differing(contents, given);
   const recorded = { ...resolved.recorded, containerRuntime: made.settings.containerRuntime };
   await writeValues(all, { ...resolved, recorded }, made, writeOutput);

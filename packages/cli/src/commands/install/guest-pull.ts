@@ -1,7 +1,9 @@
 /** Checks that the Coordinators' guests can pull their image. */
-import { changesPulls, isOnAzure, type InstallSettings } from '@witan/kubernetes';
+import { fieldsOf } from '@witan/core';
+import { changesPulls, isOnAzure, type InstallSettings, type InstallTee } from '@witan/kubernetes';
 import { wrongOption } from '../../errors.ts';
 import { checkGuestTexts, loopbackWarnings } from '../../kata/guest-pull.ts';
+import type { Services } from './services.ts';
 
 const PULL_SECRETS =
   'a confidential guest pulls its image itself, and does not receive imagePullSecrets. Allow ' +
@@ -9,6 +11,17 @@ const PULL_SECRETS =
 const UNKNOWN_LINE =
   'the reference values lack the kernel command line, so guests will ignore any proxy, key ' +
   'broker, login or signature policy on it. To keep those, use witan evidence reference-values';
+
+/**
+ * Whether to add a table `[image]` that keeps a registry from naming `jwtUrl` as its token service.
+ *
+ * @throws CliError CLI_GUEST_CONFIG_INVALID, CLI_KATA_INVALID
+ */
+export function needsHttpBlock(tee: InstallTee, { sealing, guestTexts = {} }: Services): boolean {
+  const hasUrl = 'jwtUrl' in fieldsOf(fieldsOf(sealing)['login']);
+  if (!hasUrl || tee === 'simulated' || isOnAzure(tee)) return false;
+  return checkGuestTexts(guestTexts, '--settings') === undefined;
+}
 
 /**
  * @returns warnings
@@ -23,7 +36,8 @@ export function checkGuestPull(settings: InstallSettings): string {
     throw wrongOption({ option: '--settings', expected, found: 'both' });
   }
   const needsLogin = !isOnAzure(tee) && (placement?.imagePullSecrets ?? []).length > 0;
-  const dropsLine = changesPulls(network) && !isOnAzure(tee) && settings.commandLine === undefined;
+  const hasTable = changesPulls(network) || settings.blocksHttp === true;
+  const dropsLine = hasTable && !isOnAzure(tee) && settings.commandLine === undefined;
   return [
     ...loopbackWarnings([image], network),
     ...(needsLogin ? [PULL_SECRETS] : []),

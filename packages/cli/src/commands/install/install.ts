@@ -40,7 +40,7 @@ import {
   type AzureOptions,
 } from './azure.ts';
 import { powerCutNote, withAutoUnseal } from './auto-unseal.ts';
-import { checkGuestPull } from './guest-pull.ts';
+import { checkGuestPull, needsHttpBlock } from './guest-pull.ts';
 import { coordinatorImage, readMeasuredImages, readWorkloadImages } from './images.ts';
 import {
   coordinatorsWith,
@@ -173,12 +173,12 @@ export async function resolveInstallation(
   const given = await servicesOf(options, inUse);
   const services = withAutoUnseal(options.autoUnseal, tee, given, inUse?.services);
   const firstOwners = await firstOwnersFor(options, inUse?.firstOwners);
-  const risks = checkRisks(options, tee, services) + warnWithoutOwners(firstOwners);
   const hardware = await hardwareOf(options, tee, simulatedTee, inUse, keptImages);
   const settings = {
     ...plain,
     ...services,
     network,
+    blocksHttp: needsHttpBlock(tee, services),
     commandLine: hardware.guests?.find((one) => one.runtimeClass === hardware.runtimeClass)
       ?.commandLine,
     firstOwners,
@@ -199,7 +199,8 @@ export async function resolveInstallation(
   const isSimulated = tee === 'simulated';
   const notes = [
     weakValues(hardware),
-    risks,
+    checkRisks(options, settings),
+    warnWithoutOwners(firstOwners),
     isOnAzure(tee) ? totalLossWarning(plain.name) : powerCutNote(services),
     checkGuestPull(settings),
     inUse === undefined ? '' : describeNetworkChanges(inUse.options.network, network),

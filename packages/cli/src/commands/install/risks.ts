@@ -1,9 +1,14 @@
 /** Installation settings that weaken a protection, and so need an explicit option (I13). */
-import { isLoginHostReadable, parseTransitSettings, usesProcessorKey } from '@witan/keys';
-import type { InstallTee } from '@witan/kubernetes';
+import { parseTransitSettings, usesProcessorKey } from '@witan/keys';
+import {
+  coordinatorTexts,
+  isOnAzure,
+  type InstallSettings,
+  type InstallTee,
+} from '@witan/kubernetes';
 import { CliError, wrongOption } from '../../errors.ts';
+import { loginExposure } from '../../protections/login-exposure.ts';
 import { PROCESSOR_KEY_RISK } from '../../protections/processor-key.ts';
-import type { Services } from './services.ts';
 
 /** The options with which an owner accepts a risk. An upgrade has to repeat them. */
 export interface RiskOptions {
@@ -22,9 +27,10 @@ const OLD_KERNEL =
  * @returns warnings for the risks that the installation has
  * @throws CliError CLI_USAGE for a risk that no option accepts
  */
-export function checkRisks(options: RiskOptions, tee: InstallTee, services: Services): string {
-  if (options.allowOldTdxKernel !== true) return checkLogin(options, tee, services);
-  if (tee === 'tdx') return checkLogin(options, tee, services) + OLD_KERNEL;
+export function checkRisks(options: RiskOptions, settings: InstallSettings): string {
+  const { tee } = settings;
+  if (options.allowOldTdxKernel !== true) return checkLogin(options, settings);
+  if (tee === 'tdx') return checkLogin(options, settings) + OLD_KERNEL;
   throw wrongOption({ option: '--allow-old-tdx-kernel', expected: '--tee tdx', found: tee });
 }
 
@@ -36,15 +42,17 @@ function checkProcessorKey(options: RiskOptions, tee: InstallTee): string {
   throw new CliError('CLI_USAGE', PROCESSOR_KEY_RISK, { fields });
 }
 
-function checkLogin(options: RiskOptions, tee: InstallTee, services: Services): string {
-  if (usesProcessorKey(services.sealing)) return checkProcessorKey(options, tee);
-  const sealing = services.sealing && parseTransitSettings(services.sealing);
+function checkLogin(options: RiskOptions, settings: InstallSettings): string {
+  const { tee } = settings;
+  if (usesProcessorKey(settings.sealing)) return checkProcessorKey(options, tee);
+  const sealing = settings.sealing && parseTransitSettings(settings.sealing);
   if (sealing === undefined || 'field' in sealing) return '';
   const { login } = sealing;
-  const aaToml = services.guestTexts?.['aa.toml'];
-  if (!isLoginHostReadable(login, aaToml)) return '';
-  const safe = 'a login with jwtUrl, and an aa.toml with the https URL of the attestation service';
-  if (tee !== 'simulated' && 'jwtUrl' in login && aaToml === undefined) {
+  const texts = new Map(Object.entries(coordinatorTexts(settings)));
+  const found = loginExposure(login, texts, isOnAzure(tee));
+  if (found === undefined) return '';
+  const safe = 'a login with jwtUrl that meets the conditions in docs/operate/auto-unseal.md';
+  if (tee !== 'simulated' && 'jwtUrl' in login && settings.guestTexts?.['aa.toml'] === undefined) {
     const fields = { option: '--settings', path: 'aa.toml', expected: safe, found: 'no aa.toml' };
     throw new CliError('CLI_USAGE', 'jwtUrl needs aa.toml; see docs/operate/auto-unseal.md', {
       fields,
@@ -52,9 +60,8 @@ function checkLogin(options: RiskOptions, tee: InstallTee, services: Services): 
   }
   if (tee !== 'simulated' && options.allowHostReadableLogin !== true) {
     const expected = `${safe}; or --allow-host-readable-login`;
-    const found = 'jwtUrl' in login ? 'aa.toml without https' : `a ${login.method} login`;
     const fields = { option: '--settings', path: 'sealing.login', expected, found };
     throw new CliError('CLI_USAGE', HOST_READABLE, { fields });
   }
-  return `Warning: ${HOST_READABLE}. To prevent that, use ${safe}.\n`;
+  return `Warning: ${HOST_READABLE}, because of ${found}. To prevent that, use ${safe}.\n`;
 }
