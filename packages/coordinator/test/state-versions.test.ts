@@ -79,7 +79,7 @@ describe('what a member of an older build could not apply', () => {
     const operations = [
       { ...(await world.changeTo({})), attachments: revisionOf('shop') },
       { kind: 'use-processor-key', initdata: 'ab'.repeat(32) },
-      { kind: 'record-access', owners: [], purpose: 'read', secrets: [], misses: undefined },
+      { kind: 'record-access', owners: [], purpose: 'read', secrets: [], attempts: undefined },
     ] as readonly Operation[];
     for (const one of operations)
       expect(await world.ask(world.leading(), one)).toMatchObject(refusal('witan-2', '4', 5));

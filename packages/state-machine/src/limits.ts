@@ -79,8 +79,12 @@ export const REVISIONS_BYTES_MAX: number = 128 * 1024 * 1024;
 export const REVISIONS_RESERVE_BYTES: number = 16 * 1024 * 1024;
 /** Number of values that single owners were allowed to read. The oldest grant is evicted first. */
 export const READ_GRANTS_MAX: number = 4096;
-/** Wrong guesses at values that one owner may make under one manifest. */
-export const COMPARISON_MISSES_MAX: number = 64;
+/** Accesses to values that one owner may add to the audit log between updates by the owners. */
+export const LOGGED_ACCESSES_MAX: number = 8192;
+/** Different guesses that one owner may make at one value, for as long as it is stored. */
+export const GUESSES_MAX: number = 64;
+/** Number of pairs of an owner and a value whose guesses are recorded. */
+export const GUESSED_VALUES_MAX: number = 65_536;
 /** Length of an encrypted volume's key. */
 export const VOLUME_KEY_BYTES: number = 32;
 /** Number of volume records. */

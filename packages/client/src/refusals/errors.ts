@@ -117,7 +117,7 @@ const COORDINATOR_ERRORS = {
   SECRETS_OF_WORKLOAD_TOO_LARGE:
     'the secrets of a workload exceed their total size limit; give it fewer or smaller ones',
   COMPARISONS_EXHAUSTED:
-    'this owner has compared too many values that differ; sign with a threshold of owners, or wait for the next manifest update',
+    'this owner has compared too many values that differ; sign with a threshold of owners, or have them approve witan secret get for the value',
   READ_NUMBER_STALE: 'another read was granted after the owners signed; run the command again',
   PURGE_ITEM_STALE:
     'an item is in use, is gone, or changed after the owners signed; list the items again with witan purge',

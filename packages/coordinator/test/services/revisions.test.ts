@@ -13,12 +13,14 @@ import {
   testKey,
   type TestKey,
 } from '@witan/manifest/testing';
-import { COMPARISON_MISSES_MAX } from '@witan/state-machine';
+import { GUESSES_MAX } from '@witan/state-machine';
 import {
   applicationsOf,
   applyNext,
   approvalFor,
   heldValue,
+  key as requestKeyOf,
+  restored,
   newState,
   revisionOf,
   setManifest,
@@ -90,7 +92,13 @@ function fixture(changes: object = {}) {
       (error: unknown) => (error as { code: string }).code,
     );
   };
-  return { call, logged };
+  const update = (): number => {
+    const signed = [alice, bob].map((one) => approvalFor(machine, manifest, one));
+    const requestKey = requestKeyOf(100 + machine.generation);
+    applyNext(machine, setManifest(machine, manifest, { approvals: signed, requestKey }));
+    return machine.generation;
+  };
+  return { call, logged, machine, update };
 }
 
 it('gives any owner the documents, and no value by its digest', async () => {
@@ -142,17 +150,32 @@ describe.for(['read', 'compare'] as const)('a request to %s', (purpose) => {
   });
 });
 
-it('counts each wrong guess of one owner, and then answers none', async () => {
-  const { call } = fixture();
-  const guesses = ['wrong', 'also wrong'];
-  expect(await call('compare', [alice], { refs: [held, held], guesses })).toBe('REQUEST_INVALID');
-  for (let at = 0; at < COMPARISON_MISSES_MAX; at += 2) {
-    expect(await call('compare', [alice])).toEqual({ equal: [true] });
-    const refs = [held, { name: 'key' }];
-    expect(await call('compare', [alice], { refs, guesses })).toEqual({ equal: [false, false] });
-  }
+it('limits one owner’s guesses at a value across updates', async () => {
+  const { call, update, machine } = fixture();
+  const guess = (at: number, refs = [held, { name: 'key' }]) =>
+    call('compare', [alice], { refs, guesses: [`${at}`, `${at + 1}`] });
+  expect(await guess(0, [held, held])).toBe('REQUEST_INVALID');
+  for (let at = 0; at < GUESSES_MAX; at += 2)
+    expect(await guess(at)).toEqual({ equal: [false, false] });
+  expect(update()).toBe(2);
   expect(await call('compare', [alice])).toBe('COMPARISONS_EXHAUSTED');
-  expect(await call('compare', [alice, bob])).toEqual({ equal: [true] });
+  expect(await guess(0)).toEqual({ equal: [false, false] });
+  for (const keys of [[bob], [alice, bob]])
+    expect(await call('compare', keys)).toEqual({ equal: [true] });
+  expect(restored(machine).encodeSnapshot()).toEqual(machine.encodeSnapshot());
+});
+
+it('logs each of one owner’s guesses once, right or wrong', async () => {
+  const { call, machine } = fixture();
+  const added: number[] = [];
+  for (const guess of ['value', 'wrong', 'value', 'wrong']) {
+    const { size } = machine.log;
+    expect(await call('compare', [alice], { guesses: [guess] })).toEqual({
+      equal: [guess === 'value'],
+    });
+    added.push(machine.log.size - size);
+  }
+  expect(added).toEqual([2, 2, 0, 0]);
 });
 
 it('takes no attachments from a stranger, and no values without known owners (I12)', async () => {

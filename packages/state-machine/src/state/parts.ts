@@ -10,6 +10,7 @@ import {
   type Slices,
 } from '@witan/core';
 import type { HistoryKeys, Recovery } from '@witan/manifest';
+import { ATTEMPTS } from './revisions/attempts.ts';
 import { AUDIT_ARCHIVE } from './tables/audit-archive.ts';
 import { FORGOTTEN_VOLUMES } from './tables/erased-volumes.ts';
 import { AuditLog } from './tables/audit-log.ts';
@@ -119,6 +120,7 @@ function* readParts(
     AUDIT_ARCHIVE,
     SCOPES,
     DEPLOYER_RATES,
+    ATTEMPTS,
     ...known,
   ]);
   sections.table(VOLUMES).forgottenUpTo = sections.get(FORGOTTEN_VOLUMES) ?? 0;

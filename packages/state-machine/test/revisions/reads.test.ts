@@ -9,7 +9,8 @@ import {
   READ_GRANTS_MAX,
   readNumber,
   requestKey,
-  COMPARISON_MISSES_MAX,
+  LOGGED_ACCESSES_MAX,
+  GUESSES_MAX,
 } from '../../src/index.ts';
 import { CLOCK_MS, jwsApproval } from '../../testing/approvals.ts';
 import { revisionOf } from '../../testing/revisions.ts';
@@ -96,17 +97,17 @@ it('cannot be replayed, also after it was evicted, and leaves other proposals al
   expect([mayRead(state), grant(restored(state), one)]).toEqual([false, 'READ_NUMBER_STALE']);
 });
 
-it('renews an owner’s guesses, as an update does, and a recovery does not', () => {
+it('renews an owner’s share of the audit log, as an update does, and a recovery does not', () => {
   const state = stateWith(first);
-  const guess = (at: State, by = owner): string =>
-    run(at, {
-      kind: 'record-access',
-      owners: [by.fingerprint],
-      purpose: 'compare',
-      secrets: [],
-      misses: COMPARISON_MISSES_MAX,
-      timeMs: CLOCK_MS,
-    });
+  const secrets = Array.from({ length: VALUES_PER_READ_MAX }, () => ({ name: 'new', version: 0 }));
+  const attempts = [{ name: 'new', id: 'withdrawn', tag: '00'.repeat(8), isKnown: true }];
+  const guess = (at: State, by = owner): string => {
+    const access = { owners: [by.fingerprint], purpose: 'compare', secrets, attempts };
+    const results = Array.from({ length: LOGGED_ACCESSES_MAX / secrets.length }, () =>
+      run(at, { kind: 'record-access', ...access, timeMs: CLOCK_MS }),
+    );
+    return [...new Set(results)].join();
+  };
   const once = ['access-recorded', 'COMPARISONS_EXHAUSTED'];
   expect([guess(state), guess(reopened(state))]).toEqual(once);
   expect([guess(state, bob), guess(state)]).toEqual(once);
@@ -114,4 +115,20 @@ it('renews an owner’s guesses, as an update does, and a recovery does not', ()
   expect([guess(state), guess(state, bob)]).toEqual(once);
   update(state, [first]);
   expect([guess(state), guess(state)]).toEqual(once);
+});
+
+it('renews the guesses at the granted value only', () => {
+  const state = stateWith(first);
+  const { id } = findValue(state, { name: 'a' }, nodeCrypto) ?? expect.fail();
+  const guess = (at: State, from: number): string => {
+    const tags = Array.from({ length: GUESSES_MAX }, (_, n) => `${from + n}`.padStart(16, '0'));
+    const attempts = tags.map((tag) => ({ name: 'a', id, tag, isKnown: false }));
+    const access = { owners: [owner.fingerprint], purpose: 'compare', secrets: [] };
+    return run(at, { kind: 'record-access', ...access, attempts, timeMs: CLOCK_MS });
+  };
+  expect(guess(state, 0)).toBe('access-recorded');
+  grant(state, readOf(state, 'b'));
+  expect(guess(reopened(state), 1)).toBe('COMPARISONS_EXHAUSTED');
+  grant(state, readOf(state, 'a'));
+  expect(guess(state, 1)).toBe('access-recorded');
 });

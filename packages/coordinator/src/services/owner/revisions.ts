@@ -1,5 +1,5 @@
 /** Gives owners the documents of revisions and, after logging it, held values. */
-import { hash, timingSafeEqual } from 'node:crypto';
+import { createHmac, hash, timingSafeEqual } from 'node:crypto';
 import { sha256Hex, toHex, type Sha256Hex } from '@witan/core';
 import {
   accessBytes,
@@ -72,7 +72,8 @@ export function revisionService(context: ServiceContext): ServiceRegistration<Pe
         return { ...marked(), readNumber: BigInt(readNumber(view, owners[0], refs)) };
       const page = pageOf(found, ({ value }) => value.byteLength);
       const secrets = page.map(({ name, version }) => ({ name, version }));
-      const access = { owners, purpose: 'read', secrets, misses: undefined };
+      const attempts = isThreshold ? undefined : page.map((one) => attemptAt(one, 'read', true));
+      const access = { owners, purpose: 'read', secrets, attempts };
       await commit(context, { kind: 'record-access', ...access }, 'access-recorded');
       return { ...marked(), values: page.map(({ value, salt }) => ({ value, salt })) };
     },
@@ -90,10 +91,11 @@ export function revisionService(context: ServiceContext): ServiceRegistration<Pe
           throw unacceptable(malformed('candidates'));
         const found = findValue(view, ref, crypto);
         const isEqual = found !== undefined && timingSafeEqual(hashOf(found.value), candidate);
-        return { name: ref.name, version: found?.version ?? 0, isEqual };
+        const attempt = found && attemptAt(found, candidate, isEqual);
+        return { name: ref.name, version: found?.version ?? 0, isEqual, attempt };
       });
-      const misses = isThreshold ? undefined : missesOf(results);
-      const access = { owners, purpose: 'compare', secrets: results, misses };
+      const attempts = isThreshold ? undefined : results.flatMap((one) => one.attempt ?? []);
+      const access = { owners, purpose: 'compare', secrets: results, attempts };
       await commit(context, { kind: 'record-access', ...access }, 'access-recorded');
       return { ...marked(), equal: results.map(({ isEqual }) => isEqual) };
     },
@@ -179,12 +181,13 @@ function checkComparison(
   }
 }
 
-/** The most wrong guesses at one name. */
-function missesOf(results: readonly { name: string; isEqual: boolean }[]): number {
-  const wrong = new Map<string, number>();
-  for (const { name, isEqual } of results)
-    wrong.set(name, (wrong.get(name) ?? 0) + Number(!isEqual));
-  return Math.max(...wrong.values());
+function attemptAt(
+  { name, id, value }: NonNullable<ReturnType<typeof findValue>>,
+  guess: Uint8Array | 'read',
+  isKnown: boolean,
+) {
+  const tag = createHmac('sha256', hashOf(value)).update(guess).digest('hex').slice(0, 16);
+  return { name, id, tag, isKnown };
 }
 
 function hashOf(value: Uint8Array): Uint8Array {

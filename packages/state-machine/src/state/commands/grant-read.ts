@@ -12,11 +12,12 @@ import type { Section } from '../../encoding/sections.ts';
 import { READ_GRANTS_MAX } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { refused } from '../refusals.ts';
+import { resetAttempts } from '../revisions/attempts.ts';
 import { findValue, type FoundValue } from '../revisions/content.ts';
 import type { StateView } from '../view.ts';
 import { approvedCommand } from './approved-command.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
-import { setMisses } from './record-access.ts';
+import { setAccessCount } from './record-access.ts';
 
 export type GrantReadCommand = ApprovedCommand<'grant-read', ReadAction>;
 
@@ -119,7 +120,12 @@ export const GRANT_READ: Definition = approvedCommand({
       result: { kind: 'read-granted', count: approvals.length },
       apply({ sections, proposals }) {
         sections.set(GRANTS, [...(sections.get(GRANTS) ?? []), ...added].slice(-READ_GRANTS_MAX));
-        setMisses(sections, { owner: reader, generation: view.scopes.anchor.generation, count: 0 });
+        setAccessCount(sections, {
+          owner: reader,
+          generation: view.scopes.anchor.generation,
+          count: 0,
+        });
+        resetAttempts(sections, reader, found);
         proposals.drop('read', (one) => one.number !== readNumber(view, one.reader, one.values));
       },
       audit: () => ({

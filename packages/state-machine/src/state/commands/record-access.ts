@@ -13,8 +13,9 @@ import {
   type SecretVersion,
 } from '@witan/manifest';
 import type { Section, Sections } from '../../encoding/sections.ts';
-import { COMPARISON_MISSES_MAX } from '../../limits.ts';
+import { LOGGED_ACCESSES_MAX } from '../../limits.ts';
 import { refused } from '../refusals.ts';
+import { addAttempts, ATTEMPT, ATTEMPTS, type Attempt } from '../revisions/attempts.ts';
 import type { CommandType, Effect } from './command-type.ts';
 import { metered } from '../deployers/rate.ts';
 
@@ -24,8 +25,8 @@ export interface RecordAccessCommand {
   /** `read` or `compare`. */
   readonly purpose: string;
   readonly secrets: readonly SecretVersion[];
-  /** For a comparison by fewer owners than the threshold: the most wrong guesses at one name. */
-  readonly misses: number | undefined;
+  /** Present if the owners are fewer than the threshold. */
+  readonly attempts: readonly Attempt[] | undefined;
   /** The leader's clock. */
   readonly timeMs: UnixMillis;
 }
@@ -37,19 +38,19 @@ export interface AccessRecorded {
 /** The owner has made too many comparisons with other values. */
 export type RecordAccessCode = 'COMPARISONS_EXHAUSTED';
 
-interface Misses {
+interface AccessCount {
   readonly owner: Sha256Hex;
-  /** The anchor, so that deployers cannot renew the guesses. */
+  /** The anchor, so that deployers cannot reset the count. */
   readonly generation: number;
   readonly count: number;
 }
 
-/** Time does not renew an owner's guesses, because the host controls the clock. */
-const MISSES: Section<readonly Misses[]> = {
+/** Time does not reset a count, because the host controls the clock. */
+const ACCESS_COUNTS: Section<readonly AccessCount[]> = {
   tag: 32,
   codec: field.list(
     OWNERS_MAX,
-    field.struct<Misses>({
+    field.struct<AccessCount>({
       owner: field.digest,
       generation: field.u64,
       count: field.u64,
@@ -57,16 +58,16 @@ const MISSES: Section<readonly Misses[]> = {
   ),
 };
 
-export function setMisses(sections: Sections, misses: Misses): void {
-  const others = (sections.get(MISSES) ?? []).filter(
-    ({ owner, generation }) => owner !== misses.owner && generation === misses.generation,
+export function setAccessCount(sections: Sections, next: AccessCount): void {
+  const others = (sections.get(ACCESS_COUNTS) ?? []).filter(
+    ({ owner, generation }) => owner !== next.owner && generation === next.generation,
   );
-  sections.set(MISSES, misses.count === 0 ? others : [...others, misses]);
+  sections.set(ACCESS_COUNTS, next.count === 0 ? others : [...others, next]);
 }
 
 export const RECORD_ACCESS: CommandType<RecordAccessCommand, AccessRecorded> = {
   tag: 13,
-  section: MISSES,
+  section: ACCESS_COUNTS,
   since: () => REVISIONS_SINCE,
   codec: field.variant<RecordAccessCommand>('record-access', {
     owners: field.list(OWNERS_MAX, field.digest),
@@ -78,15 +79,15 @@ export const RECORD_ACCESS: CommandType<RecordAccessCommand, AccessRecorded> = {
         version: field.u64,
       }),
     ),
-    misses: field.optional(field.u32),
+    attempts: field.optional(field.list(VALUES_PER_READ_MAX, ATTEMPT)),
     timeMs: field.time,
   }),
   result: { codec: field.variant<AccessRecorded>('access-recorded', {}) },
 
-  decide({ owners, purpose, secrets, misses, timeMs }, { view }) {
+  decide({ owners, purpose, secrets: named, attempts, timeMs }, { view, crypto }) {
     const { manifest } = view;
     const { generation } = view.scopes.anchor;
-    const counts = view.sections.get(MISSES)?.filter((one) => one.generation === generation);
+    const counts = view.sections.get(ACCESS_COUNTS)?.filter((one) => one.generation === generation);
     const countOf = (owner: Sha256Hex): number =>
       counts?.find((one) => one.owner === owner)?.count ?? 0;
     const deployer = deployerOf(manifest, owners[0]);
@@ -94,12 +95,16 @@ export const RECORD_ACCESS: CommandType<RecordAccessCommand, AccessRecorded> = {
       if (manifest?.owners.some(({ fingerprint }) => fingerprint === owner) !== true)
         return refused('APPROVAL_UNKNOWN_OWNER', 'owners', 'an owner in the manifest', owner);
       // Also for a right guess, or the refusal itself would be the answer.
-      if (misses === undefined || countOf(owner) < COMPARISON_MISSES_MAX) continue;
+      if (attempts === undefined || countOf(owner) < LOGGED_ACCESSES_MAX) continue;
       const expected =
-        `fewer than ${COMPARISON_MISSES_MAX} comparisons that differ; ` +
+        `fewer than ${LOGGED_ACCESSES_MAX} accesses to values; ` +
         'a manifest update or an approved witan secret get resets the count';
       return refused('COMPARISONS_EXHAUSTED', owner, expected, countOf(owner));
     }
+    const added = attempts && addAttempts(owners, attempts, { view, crypto });
+    if (added !== undefined && 'kind' in added) return added;
+    if (added?.names.size === 0) return { result: { kind: 'access-recorded' } };
+    const secrets = named.filter(({ name }) => added?.names.has(name) ?? true);
     const summary = `secret ${purpose} ${valuesSummary(secrets)}`;
     const asked = owners.map((owner) => ({ kind: 'approval', owner, action: summary }) as const);
     const logged: Effect<AccessRecorded> = {
@@ -107,11 +112,13 @@ export const RECORD_ACCESS: CommandType<RecordAccessCommand, AccessRecorded> = {
       audit: () => ({ timeMs, events: [...asked, { kind: 'secret', action: purpose, secrets }] }),
     };
     if (deployer !== undefined) return metered(logged, deployer, view, timeMs);
+    if (added === undefined) return logged;
     return {
       ...logged,
       apply({ sections }) {
+        sections.set(ATTEMPTS, added.table);
         for (const owner of owners)
-          setMisses(sections, { owner, generation, count: countOf(owner) + (misses ?? 0) });
+          setAccessCount(sections, { owner, generation, count: countOf(owner) + secrets.length });
       },
     };
   },
