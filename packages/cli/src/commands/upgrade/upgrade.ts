@@ -9,8 +9,9 @@ import { pause, type MembersAnswer } from '@witan/client';
 import { clip, CodedError, printable } from '@witan/core';
 import { usesProcessorKey } from '@witan/keys';
 import { objectsOf, readSources } from '@witan/kubernetes';
-import { slotsOf } from '@witan/kubernetes/settings';
+import { memoryOf, slotsOf } from '@witan/kubernetes/settings';
 import type { ValidatedManifest } from '@witan/manifest';
+import { refreshSchedule } from '../backup/schedule.ts';
 import { verdictOf } from '../deploy/verification.ts';
 import { verify } from '../verify/verify.ts';
 import { timeoutMsOf, type CommandContext } from '../../context.ts';
@@ -200,6 +201,7 @@ function planOf(job: Job, { deployment: { manifest }, members }: ClusterState): 
   const isApplied =
     initdataOf(live.statefulSet)?.digest === hostData &&
     live.statefulSet.spec?.replicas === slots.length &&
+    (job.options.memory === undefined || live.memory === memoryOf(target.settings)) &&
     (!comparesPlacement || isDeepStrictEqual(live.placement, target.settings.placement));
   const isRolledOut =
     isApplied &&
@@ -443,7 +445,7 @@ async function waitForMembers(
 
 /** Publishes the new reference values, and attests every replica. @returns the manifest's path */
 async function finish(
-  { steps, options, owners }: Job,
+  { steps, options, owners, target }: Job,
   workspace: Workspace,
   directories: readonly string[],
 ): Promise<string> {
@@ -454,6 +456,9 @@ async function finish(
   );
   await writeOutput({ path, content: manifest.bytes });
   const { installed, stored } = workspace;
+  // On Azure, the job is part of the installation.
+  if (target.settings.backups === undefined)
+    await refreshSchedule(steps, installed, coordinatorsIn(manifest));
   if (stored !== undefined || (await fetchValues(steps, installed)) !== undefined) {
     const signers = await owners.signers(manifest);
     if (signers.length > 0)
