@@ -1,7 +1,8 @@
 /** Deploy keys against a running cluster with three owners (docs/security/deploy-keys.md). */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import type { Client } from '@witan/client';
+import { join } from 'node:path';
+import { fileFloorStore, type Client } from '@witan/client';
 import { utf8 } from '@witan/core';
 import { clientOf, type CommandResult } from '@witan/devcluster';
 import { DEPLOYERS_SCOPE } from '@witan/manifest';
@@ -57,6 +58,9 @@ it('lets a key release its application and set its secret, and nothing else', as
   await succeeds(teams.run('shop', 'set', '--manifest', teams.release('shop'), '--dry-run'));
   await succeeds(teams.run('shop', 'set', '--manifest', teams.release('shop')));
   await succeeds(teams.run('shop', 'secret', 'set', 'shop-token', ...value));
+  // New pods measure this checkpoint.
+  const [pinned] = await fileFloorStore(join(test.directory, 'config')).list();
+  expect(pinned?.anchor).toEqual({ ...(await settled()).scopes.anchor, generation: 2 });
   const refusal = async (...argv: string[]) => (await teams.run('blog', ...argv)).stderr;
   expect(await refusal('set', '--manifest', teams.release('shop'))).toContain('CLI_OWNERS_NEEDED');
   expect(await refusal('secret', 'set', 'shop-token', ...value)).toContain('DEPLOYER_NOT_ALLOWED');
