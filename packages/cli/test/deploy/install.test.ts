@@ -308,7 +308,8 @@ describe('install --settings', () => {
         const measured = readInitdata(gunzipSync(Buffer.from(annotation, 'base64')));
         expect(Object.fromEntries(measured)).toMatchObject({
           ...texts,
-          'cdh.toml': `${texts['cdh.toml']}\n[image.image_pull_proxy]\nhttp_proxy = "http://127.0.0.1:0"\n`,
+          'cdh.toml':
+            texts['cdh.toml'] + '\n[image.image_pull_proxy]\nhttp_proxy = "http://127.0.0.1:0"\n',
         });
       }
     });
