@@ -204,6 +204,25 @@ describe('a new pod with an old checkpoint', () => {
     await expect(start(binding)).rejects.toThrow(UNAPPROVED);
   });
 
+  it('starts across recoveries that kept its checkpoint', async () => {
+    cluster.recover();
+    append(alice);
+    const binding = measured();
+    cluster.recover();
+    yearsPass(alice);
+    await expect(start(binding)).resolves.toBeDefined();
+  });
+
+  it.for(['pruned', 'retained'])('refuses an approved fork whose start is %s', async (kind) => {
+    const binding = measured();
+    cluster.transitions.pop();
+    cluster.manifests.pop();
+    if (kind === 'pruned') cluster.recover();
+    else append(alice, bob);
+    yearsPass(alice);
+    await expect(start(binding)).rejects.toThrow(UNAPPROVED);
+  });
+
   it('refuses an owner who left before the checkpoint, and replays their appointment', async () => {
     append(alice, mallory);
     append(mallory, alice);

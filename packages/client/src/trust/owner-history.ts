@@ -21,7 +21,7 @@ import type { GetHistoryResponse } from '@witan/protocol';
 import { unpackManifest } from '@witan/transport';
 import { readApproved, type Approved } from './approved-builds.ts';
 import { ClientError } from '../errors.ts';
-import { markFromWire, transitionFromWire } from '../wire.ts';
+import { markFromWire, recoveryFromWire, transitionFromWire } from '../wire.ts';
 
 /** Requests one page of the history. */
 export type AskPage = (
@@ -29,7 +29,7 @@ export type AskPage = (
   to: number,
   withManifests: boolean,
   recent?: number,
-) => Promise<Pick<GetHistoryResponse, 'records' | 'highWaterMark'>>;
+) => Promise<Pick<GetHistoryResponse, 'records' | 'highWaterMark' | 'recoveries'>>;
 
 /** Over a longer distance, the transitions in between are not fetched, and may be pruned. */
 const LINKED_MAX = TRANSITIONS_KEPT / 2;
@@ -84,8 +84,10 @@ export async function followOwners(
         countApprovals(approvers, transition, crypto) >= approvers.threshold));
 
   const isFar = generation - (checkpoint?.generation ?? 1) > LINKED_MAX;
-  if (checkpoint !== undefined && isFar) await checkPosition(known, newest.transition, ask, crypto);
-  else if (checkpoint !== undefined) for await (const _linked of records(false));
+  if (checkpoint !== undefined && isFar) {
+    await checkPosition(known, newest.transition, ask, crypto);
+    await refuseReportedFork(checkpoint, known.checkpointEpoch, ask, crypto);
+  } else if (checkpoint !== undefined) for await (const _linked of records(false));
   // Without the epoch, only the hash links rule out the owners of a history that was given up.
   const maySkip = checkpoint === undefined || known.checkpointEpoch !== undefined;
   if (isFar && maySkip && !isApproved(newest.transition)) {
@@ -116,6 +118,27 @@ async function checkPosition(
   const before = record && transitionFromWire(record.transition).transition;
   if (isAfter(known, before, newest, crypto)) return;
   throw unapproved(generation, "a predecessor after this pod's checkpoint", 'another');
+}
+
+/**
+ * Refuses a peer that has another transition in the checkpoint's generation, or has since recovered
+ * from an earlier one. Owners sign neither, so this relies on the caller attesting the same peer.
+ */
+async function refuseReportedFork(
+  { generation, transitionHash: expected }: Checkpoint,
+  epoch: number | undefined,
+  ask: AskPage,
+  crypto: Crypto,
+): Promise<void> {
+  const { records, recoveries } = await ask(generation, generation, false);
+  const [record] = records;
+  const found = record && transitionHash(transitionFromWire(record.transition).transition, crypto);
+  if (found !== undefined && found !== expected) throw unapproved(generation, expected, found);
+  for (const { recovery } of recoveries.map(recoveryFromWire)) {
+    const from = recovery.from.generation;
+    if (recovery.epoch > (epoch ?? Infinity) && from < generation)
+      throw unapproved(generation, expected, `a recovery from generation ${from}`);
+  }
 }
 
 /**
