@@ -60,9 +60,14 @@ export async function chooseHeld(
 ): Promise<HeldValues> {
   const { revisions, stored } = recorded;
   const earlier = [revisions.current, revisions.unfinished, revisions.proposed];
+  // A discarded offer may differ in every run, which would use up one owner's guesses.
+  const isDiscarded = (name: string): boolean =>
+    isNamed(name, options.keepSecret) &&
+    !isNamed(name, options.replaceSecret) &&
+    stored.refOf(name) !== undefined;
   await stored.compare(
     offers
-      .filter(({ origin }) => origin !== 'kept')
+      .filter(({ name, origin }) => origin !== 'kept' && !isDiscarded(name))
       .flatMap(({ name, value }) =>
         [stored.refOf(name), ...earlier.map((one) => refIn(one, name))].flatMap((ref) =>
           ref === undefined ? [] : { ...ref, value },

@@ -3,7 +3,7 @@ import type { SecretStatus } from '@witan/client';
 import { fromUtf8, utf8 } from '@witan/core';
 import { decodeRevision } from '@witan/manifest';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { overlapOf } from '../../src/applications/overlap.ts';
 import { NO_PART, type Part } from '../../src/applications/parts.ts';
 import { inputsOf, withHelmRelease } from '../../src/commands/helm/record.ts';
@@ -236,4 +236,12 @@ it('serves the pods of both revisions during a rollout (I16)', () => {
     { port: 80, targets: ['db:9090', 'old:1', 'new:1'] },
   ]);
   expect(overlapOf(next, both)).toEqual(both);
+});
+
+it('spends no guess on a value that --keep-secret discards', async () => {
+  const recorded = recordedWith(await installed(), { application: 'shop' });
+  const compare = vi.spyOn(recorded.stored, 'compare');
+  for (const replaceSecret of [[], [NAME]])
+    await chooseHeld(recorded, offer('random'), { keepSecret: [NAME], replaceSecret });
+  expect(compare.mock.calls.map(([guesses]) => guesses.length > 0)).toEqual([false, true]);
 });
