@@ -20,6 +20,7 @@ import {
 } from '@witan/manifest';
 import { clockOffset } from '../checks/clocks.ts';
 import type { CommandContext } from '../context.ts';
+import { durationSeconds } from '../duration-syntax.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { readInput, readNormalized, refuseExisting, writeOutput } from '../files.ts';
 import { openSigner } from '../owner-keys/signer.ts';
@@ -59,15 +60,13 @@ export type Signed =
 
 type ActiveManifest = ValidatedManifest;
 
-const UNITS: Readonly<Record<string, number>> = { m: 60, h: 3600, d: 86_400 };
 const SECONDS_MAX = 30 * 86_400;
 /** Tolerance for a local clock that is behind the leader's. */
 const SKEW_SECONDS = 300;
 
 /** @throws CliError CLI_USAGE unless it is like `90m`, `12h` or `7d`, at most 30 days */
 export function secondsOf(text: string): number {
-  const [, digits = '', unit = ''] = /^([1-9][0-9]{0,5})([mhd])$/.exec(text) ?? [];
-  const seconds = Number(digits) * (UNITS[unit] ?? 0);
+  const seconds = Math.ceil(durationSeconds(text) ?? 0);
   if (seconds >= 60 && seconds <= SECONDS_MAX) return Math.min(seconds, SECONDS_MAX - SKEW_SECONDS);
   const fields = { option: '--expires-in', expected: '1m to 30d, such as 12h', found: text };
   throw wrongOption(fields);

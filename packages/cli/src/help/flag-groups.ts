@@ -22,7 +22,8 @@ export const FLAG_GROUPS: readonly FlagGroup[] = [
     'Options',
     '',
     `recursive selector manifest-dir client-side recreate show-logs upgrade-done upgrade-from
-    simulated-keys kubernetes container-runtime coordinator-endpoint token-issuer initdata previous`,
+    simulated-keys kubernetes container-runtime coordinator-endpoint token-issuer initdata
+    previous`,
   ),
   group(
     'Protection options',
