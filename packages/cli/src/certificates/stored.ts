@@ -4,8 +4,9 @@ import type { PublicCertificate } from '@witan/client';
 import { privateKeyPemOf } from '@witan/keys';
 import { certificateSecrets, SECRET_SALT_BYTES, type ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
-import type { Values } from '../secrets/values.ts';
 import { chainBytes, keyFingerprintOf, namesOf, unusable, type Chain } from './pem.ts';
+
+type Values = ReadonlyMap<string, Uint8Array>;
 
 /** A key cannot be guessed and a chain is public, so approvers need no salt file. */
 export const PUBLIC_SALT: Uint8Array = new Uint8Array(SECRET_SALT_BYTES);

@@ -351,7 +351,7 @@ function readFingerprint(field: JsonField): string {
   throw field.invalid('a key fingerprint of 64 lower-case hex digits');
 }
 
-/** Whether the mesh has named clients, public certificates or HTTP/2, which need state version 5. */
+/** Named clients, public certificates and HTTP/2 need state version 5. */
 export function hasLaterIngress(mesh: Mesh | undefined): boolean {
   return [...(mesh?.workloads.values() ?? [])].some(
     ({ ingress, certificates }) =>

@@ -5,7 +5,7 @@ import type { ValidatedManifest } from '@witan/manifest';
 import { describeLeaf, keyFingerprintOf } from '../../certificates/pem.ts';
 import type { Finding } from './findings.ts';
 
-/** ACME clients renew with a third of the lifetime left, so less than this means that one failed. */
+/** ACME clients renew with a third of the lifetime left, so less means that one failed. */
 const WARNING = { share: 1 / 4, msMax: 30 * 86_400_000 };
 
 /** @throws ClientError */

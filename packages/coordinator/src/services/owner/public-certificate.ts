@@ -14,9 +14,8 @@ export function publicPartsOf(
   name: string,
 ): { readonly keyFingerprint: Uint8Array; readonly leaf: Uint8Array } {
   const [key, chain] = certificateSecrets(name).map((one) => secrets.get(one).value);
-  const isPresented = manifest?.mesh?.workloads
-    .values()
-    .some((one) => one.certificates?.includes(name));
+  const workloads = [...(manifest?.mesh?.workloads.values() ?? [])];
+  const isPresented = workloads.some((one) => one.certificates?.includes(name));
   return { keyFingerprint: partOf('key', key), leaf: isPresented ? partOf('chain', chain) : NONE };
 }
 
