@@ -61,7 +61,7 @@ import { PeerNetwork } from './peers/network.ts';
 import { BackupCoverage } from './recovery/backup-coverage.ts';
 import { PendingRestore } from './recovery/pending-restore.ts';
 import { recoveryPorts } from './recovery/ports.ts';
-import { recordProcessorKey } from './sealing/rotation-due.ts';
+import { recordProcessorKey } from './services/rotation-due.ts';
 import { sealingGauges, seedWrappingOf, type SeedWrapping } from './sealing/seed-wrapping.ts';
 import type { KeyDevice } from './sealing/snp-device.ts';
 import { servicesByRole } from './services/by-role.ts';
@@ -240,7 +240,7 @@ class Wiring {
     });
     this.#replica = this.#createReplica(initdata, parseManifest);
     this.#active.follow(this.#replica);
-    const context = this.#createContext(self, parseManifest);
+    const context = this.#createContext(initdata, self, parseManifest);
     this.#services = { ...context, initdata: initdata.bytes, firstOwners };
     this.#observeGauges();
     this.#clocks = new ClockWatch({
@@ -412,6 +412,7 @@ class Wiring {
   }
 
   #createContext(
+    initdata: CoordinatorInitdata,
     self: SelfEvidence,
     parseManifest: ParseManifest,
   ): Omit<ServiceContext, 'initdata'> {

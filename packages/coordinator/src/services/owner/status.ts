@@ -12,7 +12,7 @@ import type { EngineStatus, Phase, RecoveryProgress, Replica } from '@witan/repl
 import { isSimulated, usageOf, type Usage } from '@witan/state-machine';
 import { memberToWire } from '../../peers/wire.ts';
 import type { FloorState } from '../../floor/checkpoint-writer.ts';
-import { isRotationDue } from '../../sealing/rotation-due.ts';
+import { isRotationDue } from '../rotation-due.ts';
 import type { SealingState } from '../../sealing/seed-wrapping.ts';
 import type { BestMark, ServiceContext } from '../context.ts';
 import { explainProgress, progressToWire } from '../../recovery/progress.ts';

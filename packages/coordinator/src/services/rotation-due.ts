@@ -1,8 +1,8 @@
 /** A processor's key cannot be revoked, so only a new seed excludes a retired build (I12). */
 import { sha256Hex, toHex } from '@witan/core';
 import { PROCESSOR_KEYS, type StateView } from '@witan/state-machine';
-import { clusterOf, type ServiceContext } from '../services/context.ts';
-import { refusalOf } from '../services/refusals.ts';
+import { clusterOf, type ServiceContext } from './context.ts';
+import { refusalOf } from './refusals.ts';
 
 const RECORD_MS = 3_000;
 
