@@ -2,7 +2,7 @@
 import type { KeyObject } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type ConnectionOptions } from 'node:tls';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { clientCertificatePem, spkiFingerprint, spkiOf } from '@witan/keys';
 import { Authority, listen, NEEDS_FFI, newKey, TestPod, viewOf } from './support.ts';
 
@@ -67,4 +67,18 @@ it('closes the connections of a key that an update removes', NEEDS_FFI, async ()
   expect(await Promise.all(both.map(({ echo }) => echo()))).toEqual(['ping', 'ping']);
   pod.change({ mesh: viewFor(alice) });
   expect(await Promise.all(both.map(({ echo }) => echo()))).toEqual(['ping', 'closed']);
+});
+
+it.each([2, -2])('admits nobody %i hours from a one-hour certificate', NEEDS_FFI, async (hours) => {
+  vi.useFakeTimers({ toFake: ['Date', 'setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { pod, open } = await start(alice);
+  const established = open(as(alice));
+  expect(await established.echo()).toBe('ping');
+  vi.setSystemTime(Date.now() + hours * 3_600_000);
+  expect(await open(as(alice)).echo()).toBe('closed');
+  vi.advanceTimersByTime(10_000);
+  expect(await established.echo()).toBe('closed');
+  pod.renew(new Authority());
+  expect(await open(as(alice)).echo()).toBe('ping');
 });

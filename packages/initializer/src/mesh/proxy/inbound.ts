@@ -135,9 +135,12 @@ export class Inbound {
     const { state, relays, telemetry } = this.#context;
     const peer = new SocketChannel(outside);
     const check = (): Denial | undefined => {
-      const { rules } = state();
+      const { rules, isCurrent } = state();
       if (rules.ingressMode(port) !== mode) {
         return rules.outsideDenial(port, 'the ingress entry has changed');
+      }
+      if (mode === 'clients' && !isCurrent()) {
+        return rules.outsideDenial(port, "the pod's certificate has expired or is not valid yet");
       }
       if (mode !== 'clients' || rules.isClient(port, key)) return undefined;
       return rules.outsideDenial(port, "witan.dev/clients does not list the caller's key");

@@ -33,6 +33,7 @@ export interface ProxyOptions {
 }
 
 const DRAIN_POLL_MS = 50;
+const EXPIRY_POLL_MS = 10_000;
 /** The time that closed tunnels get to send their last frames. */
 const FLUSH_MS = 2000;
 
@@ -47,6 +48,7 @@ export class Proxy {
   readonly #hints: Hints;
   readonly #relays: Relays;
   readonly #unsubscribe: () => void;
+  readonly #expiry: NodeJS.Timeout;
   #current: { readonly state: State; readonly zone: Zone };
   #isDraining = false;
 
@@ -67,6 +69,9 @@ export class Proxy {
     this.inbound = new Inbound(context, { dial, isReady });
     this.#hints = new Hints(options.lookUp);
     this.outbound = new Outbound(context, this.#hints);
+    this.#expiry = setInterval(() => {
+      if (!this.#current.state.isCurrent()) this.#relays.enforce();
+    }, EXPIRY_POLL_MS).unref();
     this.#unsubscribe = credentials.onChange((next) => {
       this.#current = this.#derive(next);
       this.#relays.enforce();
@@ -126,6 +131,7 @@ export class Proxy {
   /** Resets all connections. */
   close(): void {
     this.#unsubscribe();
+    clearInterval(this.#expiry);
     this.#relays.close();
     this.inbound.close();
     for (const tunnel of this.outbound.tunnels) tunnel.abort();

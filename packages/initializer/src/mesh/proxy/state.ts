@@ -20,6 +20,8 @@ export interface State {
   readonly tlsContext: SecureContext;
   /** The pod's certificate and mesh CA, as sent inside tunnels. */
   readonly chainHeader: string;
+  /** Whether the pod's certificate is valid now. If not, the rules can be of any age. */
+  readonly isCurrent: () => boolean;
 }
 
 /** What the inbound and the outbound side of the proxy share. */
@@ -43,8 +45,11 @@ export function stateOf(credentials: PodCredentials, rules: Rules): State {
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
   const chain = pemBlocks(chainPem).slice(0, 2);
+  const { validFromDate: from, validToDate: to } = new X509Certificate(chainPem);
   return {
     rules,
+    // The lower bound keeps the host from gaining time by starting the pod in the past.
+    isCurrent: () => from.getTime() <= Date.now() && Date.now() < to.getTime(),
     verifier: new PeerVerifier(credentials),
     tlsOptions,
     publicPairs: publicPairs.map((pair) => ({ ...pair, leaf: new X509Certificate(pair.cert) })),
