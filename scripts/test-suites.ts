@@ -39,6 +39,7 @@ export const SLOW: readonly string[] = [
   'packages/cli/test/deploy/applications.test.ts',
   'packages/cli/test/{evidence/evidence-vectors,owners/volume-image}.test.ts',
   'packages/cli/test/owners/{cluster-file,signing-command,signing-command-vault}.test.ts',
+  'packages/cli/test/owners/unreadable-shares.test.ts',
   'packages/client/test/{approved-builds,connection/not-served,verify-again}.test.ts',
   'packages/coordinator/test/{ending,large-state,recovery/real-vault,seed-rotation}.test.ts',
   'packages/coordinator/test/rotation-leader-dies.test.ts',

@@ -107,22 +107,25 @@ export function refuseOtherGrants(
 }
 
 /**
- * During a recovery, no cluster can say whether a key was revoked since the file was saved.
+ * During a recovery, no cluster can say whether a grant was narrowed since the file was saved.
  *
  * @throws CliError CLI_TRANSITION_STALE
  */
-export function refuseAddedKeys(known: ValidatedManifest, next: ValidatedManifest): void {
-  const added = [...next.deployers].flatMap(([application, { keys }]) => {
-    const listed = known.deployers.get(application)?.keys.map((one) => one.fingerprint) ?? [];
-    return keys
-      .filter(({ fingerprint }) => !listed.includes(fingerprint))
-      .map(({ name }) => `${application}/${name}`);
+export function refuseWiderGrants(known: ValidatedManifest, next: ValidatedManifest): void {
+  const wider = [...next.deployers].flatMap(([application, { keys, threshold, paused }]) => {
+    const before = known.deployers.get(application);
+    const listed = before?.keys.map((one) => one.fingerprint) ?? [];
+    return [
+      ...keys.filter((one) => !listed.includes(one.fingerprint)).map(({ name }) => `key ${name}`),
+      ...(threshold < (before?.threshold ?? 0) ? ['a lower threshold'] : []),
+      ...(before?.paused === true && !paused ? ['no pause'] : []),
+    ].map((what) => `${what} for ${application}`);
   });
-  if (added.length === 0) return;
+  if (wider.length === 0) return;
   const message =
-    'the manifest adds deploy keys to the last one that was verified; delete them from the ' +
-    'file, and use witan application grant after the recovery';
-  throw new CliError('CLI_TRANSITION_STALE', message, { fields: { found: added.join(', ') } });
+    'the manifest allows deployers more than the last one that was verified; correct the ' +
+    'file, and use witan application grant or resume after the recovery';
+  throw new CliError('CLI_TRANSITION_STALE', message, { fields: { found: wider.join(', ') } });
 }
 
 function grantsOf(manifest: ValidatedManifest): Map<string, Grant> {

@@ -30,8 +30,6 @@ import {
 import { contentsOf, partOf, revisionOf, type ManifestBytes, type WorkloadJson } from './parts.ts';
 import { removalsOf } from '../checks/removals.ts';
 import { refuseOtherGrants } from './grants.ts';
-import type { Signer } from '../owner-keys/signer.ts';
-import { refuseUnreadableShares } from '../owner-keys/unreadable-shares.ts';
 
 /** A cluster, and the command that is about to change it. */
 export interface Target<State extends Deployment = Deployment> {
@@ -39,7 +37,6 @@ export interface Target<State extends Deployment = Deployment> {
   readonly options: ClusterOptions & { readonly previous?: string };
   readonly client: Client;
   readonly deployment: State;
-  readonly signers?: readonly Signer[];
 }
 
 /** The next manifest. */
@@ -91,10 +88,7 @@ export function checkApplication(file: ManifestFile, { application }: FileOption
 export async function planFile(target: Target, file: ManifestFile, path: string): Promise<Plan> {
   const { deployment } = target;
   const { application, manifest: source } = file;
-  if (deployment.kind === 'founded') {
-    refuseUnreadableShares(target.signers ?? [], source);
-    return { ...file, advice: adviceOnCalls(undefined, source) };
-  }
+  if (deployment.kind === 'founded') return { ...file, advice: adviceOnCalls(undefined, source) };
   const settled = { ...target, deployment };
   if (application === undefined) return await planWhole(settled, source);
   const active = deployment.manifest;

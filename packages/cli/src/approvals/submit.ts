@@ -30,6 +30,7 @@ import { dealtSince, keepShares } from '../shares/dealt-shares.ts';
 import { CliError } from '../errors.ts';
 import { requireKept } from '../output/kept.ts';
 import { openSigners, type Signer } from '../owner-keys/signer.ts';
+import { refuseUnreadableShares } from '../owner-keys/unreadable-shares.ts';
 import { readDocuments, type Documents } from '../protections/documents.ts';
 import { showReview, type Review } from '../protections/review.ts';
 import { sharesDirectory } from '../shares/share-files.ts';
@@ -163,6 +164,7 @@ async function carryOut(attempt: Attempt, plan: Plan): Promise<Updated> {
   const { manifest } = plan;
   const active = deployment.kind === 'settled' ? deployment.manifest : undefined;
   refuseLockout(manifest, options.allowNoUpdates);
+  refuseUnreadableShares(attempt.signers, deployment, manifest);
   if (deployment.kind === 'settled') noteClocks(context, deployment.mark.timeMs);
   const keys = ownersOf(attempt.signers, active ?? manifest, ANY_SIGNERS);
   const documents = await documentsFor(options, plan);

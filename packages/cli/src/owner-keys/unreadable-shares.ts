@@ -1,21 +1,34 @@
 /** Keeps recovery shares away from keys that only sign. */
+import type { Deployment } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
 import { isSigningCommand } from './command-name.ts';
 import type { Signer } from './signer.ts';
 
-/** @throws CliError CLI_KEY_ONLY_SIGNS if a recovery would need the share of a signing command */
+/** @throws CliError CLI_KEY_ONLY_SIGNS if a recovery comes to need a signing command's share */
 export function refuseUnreadableShares(
   signers: readonly Signer[],
-  { owners, recoveryThreshold }: ValidatedManifest,
+  deployment: Deployment,
+  next: ValidatedManifest,
 ): void {
+  // Owners who have moved a key into a KMS may have kept its file for recoveries.
+  if (deployment.kind === 'settled' && neededOf(signers, deployment.manifest).length > 0) return;
+  const names = neededOf(signers, next);
+  if (names.length === 0) return;
+  const expected = 'recovery shares for other keys: --no-shares with --recovery-owner FILE';
+  const found = `the role recovery for ${names.join(', ')}`;
+  throw new CliError('CLI_KEY_ONLY_SIGNS', { fields: { expected, found } });
+}
+
+/** The share holders behind signing commands, if the others are too few for a recovery. */
+function neededOf(
+  signers: readonly Signer[],
+  { owners, recoveryThreshold }: ValidatedManifest,
+): readonly string[] {
   const commands = signers.filter(({ source }) => isSigningCommand(source));
   const holders = owners.filter(({ roles }) => roles.includes('recovery'));
   const unable = holders.filter((one) =>
     commands.some((key) => key.fingerprint === one.fingerprint),
   );
-  if (holders.length - unable.length >= recoveryThreshold) return;
-  const expected = 'recovery shares for other keys: --no-shares with --recovery-owner FILE';
-  const found = `the role recovery for ${unable.map(({ name }) => name).join(', ')}`;
-  throw new CliError('CLI_KEY_ONLY_SIGNS', { fields: { expected, found } });
+  return holders.length - unable.length < recoveryThreshold ? unable.map(({ name }) => name) : [];
 }

@@ -10,6 +10,10 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { withApplication, withRevisions } from '../../src/applications/merge.ts';
 import { NO_PART, partOf } from '../../src/applications/parts.ts';
 import { stateOf } from '../../src/commands/dashboard/state.ts';
+import { withKeys, withPaused } from '../../src/applications/grants.ts';
+import { showApproved } from '../../src/commands/recovery/approved-manifest.ts';
+import { withCoordinators } from '../../src/commands/upgrade/owners.ts';
+import { surroundings } from '../support/surroundings.ts';
 import { readDocuments } from '../../src/protections/documents.ts';
 import { Revisions, type NewRevision } from '../../src/revisions/store.ts';
 import { StoredValues } from '../../src/revisions/stored-values.ts';
@@ -690,5 +694,44 @@ describe('after the manifests were pruned (I15, I17)', () => {
     expect(await read('manifest', '--generation', String(generation))).toMatchObject({
       stdout: text,
     });
+  });
+});
+
+describe('grants (I15)', () => {
+  const keys = ['ci', 'second'].map((name) => ({
+    name,
+    publicKey: makeOwner(name).pair.publicKeyPem,
+    fingerprint: name,
+  }));
+  const granted = (count: number, threshold = 1): ValidatedManifest =>
+    withKeys(active(), 'team', keys.slice(0, count), threshold);
+  beforeEach(async () => void (await deploy('team', pod('granted'))));
+
+  it('survive generate --keep and an upgrade', async () => {
+    const before = withPaused(granted(2, 2), 'team', true);
+    const kept = await test.desk.write('kept.json', fromUtf8(before.bytes));
+    expect(await generate('plain', pod('other'), '--keep', kept)).toMatchObject(OK);
+    expect(await generate('team-2', pod('granted', 2), '--keep', kept)).toMatchObject(OK);
+    const { manifest: whole } = await readManifestFile(path('plain/manifest.json'));
+    const { manifest: source } = await readManifestFile(path('team-2/manifest.json'));
+    const merged = withApplication(before, 'team', { part: partOf(source, 'team'), source });
+    const upgraded = withCoordinators(before, [test.hardware.referenceValues(WORKLOAD)]);
+    for (const after of [whole, merged, upgraded])
+      expect(after.deployers).toEqual(before.deployers);
+  });
+
+  it('can only narrow in a recovery', async () => {
+    const options = { manifest: path('team/manifest.json'), ownerKey: [] };
+    const show = (known: ValidatedManifest, manifest: ValidatedManifest) =>
+      showApproved(surroundings({}).context, { active: known, manifest }, options);
+    for (const [narrow, wide] of [
+      [active(), granted(1)],
+      [granted(1), granted(2)],
+      [granted(2, 2), granted(2)],
+      [withPaused(granted(1), 'team', true), granted(1)],
+    ] as const) {
+      await expect(show(narrow, wide)).rejects.toMatchObject({ code: 'CLI_TRANSITION_STALE' });
+      await show(wide, narrow);
+    }
   });
 });

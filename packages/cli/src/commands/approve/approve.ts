@@ -29,6 +29,7 @@ import { keepDealt } from '../../shares/dealt-shares.ts';
 import { CliError } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
 import { openSigners } from '../../owner-keys/signer.ts';
+import { refuseUnreadableShares } from '../../owner-keys/unreadable-shares.ts';
 import { withRecords } from '../../revisions/proposal.ts';
 import { describeReview, showReview } from '../../protections/review.ts';
 import type { ValueOptions } from '../../secrets/values.ts';
@@ -224,9 +225,11 @@ async function signAndSend(
   const next = change.action.kind === 'manifest' ? change.action.manifest : undefined;
   const target = { context: given, options, client, deployment };
   let planned = next && (plan ?? (await proposedPlan(target, next)));
-  if (planned !== undefined && deployment.kind === 'settled') {
+  if (planned !== undefined) {
     const signers = await openSigners(given, options.key === undefined ? [] : [options.key]);
-    planned = await withRecords({ context: given, client, deployment, signers }, planned);
+    refuseUnreadableShares(signers, deployment, planned.manifest);
+    if (deployment.kind === 'settled')
+      planned = await withRecords({ context: given, client, deployment, signers }, planned);
   }
   const review = planned && (await reviewOfPlan(target, planned));
   const context = review === undefined ? given : showReview(given, review);

@@ -228,12 +228,12 @@ async function finish(job: Job): Promise<void> {
   await syncInitdata(steps, directory, manifest, [installed.namespace]);
   await applyAdmissionPolicy(steps, await kubernetesVersion(steps));
   const report = await verifyCluster({ steps, workspace });
+  const owner = manifest.owners.find((one) => one.fingerprint === signers[0]?.fingerprint);
+  const share = owner?.roles.includes('recovery') ? ' and decrypts its recovery share' : '';
   context.printer.result<'Install'>(
     { ok: true, simulated, referenceValues, clusterId, context: name, ownerKey: key },
     verdictOf(report) +
-      (signers[0]?.privateKey
-        ? `Back up ${key}: it approves changes and decrypts its recovery share.\n`
-        : '') +
+      (signers[0]?.privateKey ? `Back up ${key}: it approves changes${share}.\n` : '') +
       `Cluster ID: ${clusterId}\n` +
       'Next: witan helm upgrade --install NAME CHART, ' +
       'or witan deploy --application NAME -f FILES\n',

@@ -74,7 +74,7 @@ export const COORDINATOR_SETTINGS: Flags = {
   ...INSTALL_FILES,
 };
 
-const ONLY_WITH_APPLY = ['owner-key', 'recovery-owner', 'timeout', 'cluster'];
+const ONLY_WITH_APPLY = ['owner-key', 'recovery-owner', 'no-shares', 'timeout', 'cluster'];
 const NOT_WITH_APPLY = [
   'helm',
   'kustomize',

@@ -22,7 +22,7 @@ import { readDocuments, type DocumentOptions } from '../../protections/documents
 import { reviewOfUpdate, showReview } from '../../protections/review.ts';
 import { furthestView, isServing } from './watch.ts';
 import { withDeployers } from '../../protections/deployers.ts';
-import { refuseAddedKeys } from '../../applications/grants.ts';
+import { refuseWiderGrants } from '../../applications/grants.ts';
 
 const POLL_INTERVAL_MS = 300;
 
@@ -54,7 +54,7 @@ export async function showApproved(
   // On a machine that does not know the cluster, the given manifest stands in for the active one.
   const before = active.digest === manifest.digest ? undefined : active;
   if (before !== undefined) context.printer.note(describeDiff(diffManifests(before, manifest)));
-  refuseAddedKeys(active, manifest);
+  refuseWiderGrants(active, manifest);
   const review = reviewOfUpdate(before, manifest, await readDocuments(options));
   return showReview(context, withDeployers(review, before, manifest));
 }
