@@ -7,7 +7,6 @@ import type { Readable } from 'node:stream';
 import { decodeTextFile, normalizeTextFile } from '@witan/core';
 import { CliError } from './errors.ts';
 import { STANDARD_STREAM, standardInput, writeStandardOutput } from './stdio/streams.ts';
-import { keyName } from './owner-keys/command-name.ts';
 
 const MIB = 1024 * 1024;
 const INPUT_BYTES_MAX: number = 16 * MIB;
@@ -30,7 +29,8 @@ export async function readInput(
     return new Uint8Array(await readFile(path));
   } catch (cause) {
     if (cause instanceof CliError) throw cause;
-    const name = keyName(path);
+    // The arguments of a misplaced signing command can contain a credential.
+    const name = path.startsWith('exec:') ? 'exec:…' : path;
     const options = { fields: { what, path: name }, ...(name === path && { cause }) };
     throw new CliError('CLI_FILE_UNREADABLE', 'the file cannot be read', options);
   }

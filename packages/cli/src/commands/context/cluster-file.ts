@@ -8,16 +8,16 @@ import type { Client, FloorStore, PinnedDeployment } from '@witan/client';
 import { CodedError, utf8 } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { compareToFloor, transitionHash } from '@witan/manifest';
-import { contentsOf } from '../applications/parts.ts';
-import type { ClusterOptions, CommandContext } from '../context.ts';
-import { CliError } from '../errors.ts';
-import { readNormalized, refuseExisting, writeOutput } from '../files.ts';
-import { parseAccepted, parsePinned } from '../manifests/manifest-file.ts';
-import { SIMULATED_WARNING } from '../output/printer.ts';
-import { STANDARD_STREAM } from '../stdio/streams.ts';
-import { connect, expectationsOf, storeOf, verifiedCluster } from '../trust/connect.ts';
-import { withVerified } from '../trust/trust.ts';
-import { findTarget } from './find.ts';
+import { contentsOf } from '../../applications/parts.ts';
+import type { ClusterOptions, CommandContext } from '../../context.ts';
+import { CliError } from '../../errors.ts';
+import { readNormalized, refuseExisting, writeOutput } from '../../files.ts';
+import { parseAccepted, parsePinned } from '../../manifests/manifest-file.ts';
+import { SIMULATED_WARNING } from '../../output/printer.ts';
+import { STANDARD_STREAM } from '../../stdio/streams.ts';
+import { connect, expectationsOf, storeOf, verifiedCluster } from '../../trust/connect.ts';
+import { withVerified } from '../../trust/trust.ts';
+import { findTarget } from '../../contexts/find.ts';
 
 /** Writes the file for the selected cluster. @throws CliError, ClientError */
 export async function exportCluster(
