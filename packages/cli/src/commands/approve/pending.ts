@@ -48,7 +48,7 @@ interface PendingType<Action> {
     readonly json: Partial<Output['Approvals']['changes'][number]>;
   };
   /** Computes the bytes to sign locally. Returns undefined if the listing is not a valid change. */
-  rebuild(action: Action, signer: Signer): Promise<Change> | Change | undefined;
+  rebuild(action: Action, signer: Signer): Promise<Change | undefined> | Change | undefined;
 }
 
 const PENDING_TYPES: { readonly [Kind in ChangeKind]: PendingType<Pending<Kind>> } = {
