@@ -136,7 +136,7 @@ export async function startNode(given: NodeOptions): Promise<CoordinatorNode> {
   try {
     const { kept } = endorsements;
     await kept?.start();
-    if (kept !== undefined) await awaitEndorsements(kept, evidenceProvider, options);
+    if (kept) await awaitEndorsements(kept, evidenceProvider, initdata.firstOwners, options);
     const provider = endorsements.provider(evidenceProvider);
     const self = await collectSelfEvidence({
       ...hardware,
@@ -301,6 +301,7 @@ class Wiring {
     this.#replica.start();
     this.#reverification.start();
     this.#endorsements.kept?.shareWith({
+      hasManifest: () => this.#active.generation > 0,
       list: () => this.#otherMembers(),
       send: (member, items) => this.#network.sendEndorsements(member, items),
     });
@@ -463,7 +464,8 @@ class Wiring {
   #createServer(channel: ChannelParts): AttestedServer<PeerClaims> {
     const { replica, initializer, client } = servicesByRole(this.#services);
     const { counters } = this.#options;
-    const shared = endorsementService(this.#endorsements.kept, this.#active);
+    const { kept } = this.#endorsements;
+    const shared = endorsementService(kept, this.#services.firstOwners, this.#active);
     const services = {
       replica: [...replica, shared],
       initializer: initializer.map((service) => measured(service, counters)),

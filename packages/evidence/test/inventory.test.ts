@@ -125,11 +125,11 @@ it('lets only an owner raise the TCB evaluation data number, until it expires', 
   await store.add(early, 'owner');
   expect(await store.add(standard, 'owner')).toContain('superseded');
   expect(await number()).toBe(99);
-  // Before it knows its owners, a replica lets anyone correct the first document.
+  // Before it knows its owners, a replica lets a first owner correct the first document.
   const fresh = open();
-  await fresh.add(early, 'stranger');
+  await fresh.add(early, 'copy');
   expect(await fresh.add(standard, 'copy')).not.toContain('added');
-  expect(await fresh.add(standard, 'stranger')).toContain('added');
+  expect(await fresh.add(standard, 'first-owner')).toContain('added');
   bench.nowMs += 2 * DAY_MS;
   await store.add(standard, 'owner');
   expect(await number()).toBeLessThan(99);

@@ -51,8 +51,8 @@ export class EndorsementFile {
   }
 
   /** Replaces the file if there are new items. Calls must not overlap. */
-  async save(): Promise<void> {
-    const items = this.#inventory.items();
+  async save(omittedKeys?: ReadonlySet<string>): Promise<void> {
+    const items = this.#inventory.items().filter(({ content }) => !omittedKeys?.has(content.key));
     if (performance.now() < this.#notBeforeMs) return;
     if (items.every(({ stamp }) => this.#saved.has(stamp))) return;
     try {

@@ -16,17 +16,15 @@ import { EndorsementFile } from './endorsement-file.ts';
 const TICK_MS = 1_000;
 /** A replica without handshakes must refresh its own endorsements too. */
 const REFRESH_MS = 600_000;
-/**
- * For this long after its start, a replica keeps the collateral from its volume or the other slots,
- * so that no stranger stops it from joining. Later, an owner whom it does not know can correct it.
- */
-const JOIN_MS = 120_000;
+/** Intel publishes these with several TCB evaluation data numbers at once. */
+const HAS_VARIANTS = /^intel-(?:tcb-info|qe-identity)/;
 /** Replicas of 0.3.0 refuse every attempt. */
 const BACKOFF = { minMs: 500, maxMs: 60_000 };
 
 /** The other members of the cluster. */
 export interface Members {
   readonly list: () => readonly PeerIdentity[];
+  readonly hasManifest: () => boolean;
   readonly send: (member: PeerIdentity, items: Uint8Array) => Promise<void>;
 }
 
@@ -44,7 +42,8 @@ export class KeptEndorsements {
   readonly #log: EventLog;
   readonly #file: EndorsementFile;
   readonly #timers: NodeJS.Timeout[] = [];
-  readonly #startedMs: number = performance.now();
+  /** The keys for which a stranger may have chosen the variant. A restart must forget it. */
+  readonly #unconfirmed = new Set<string>();
   /** By incarnation. */
   #progress = new Map<string, Progress>();
   #saving: Promise<void> | undefined;
@@ -66,6 +65,7 @@ export class KeptEndorsements {
   /** From now on, sends each member every item once. */
   shareWith(members: Members): void {
     this.#every(TICK_MS, () => {
+      if (members.hasManifest()) this.#unconfirmed.clear();
       const [items, before] = [this.inventory.items(), this.#progress];
       this.#progress = new Map();
       const sends = members.list().map((member) => {
@@ -86,14 +86,21 @@ export class KeptEndorsements {
     return this.inventory.missingFor(this.#own, patienceMs);
   }
 
-  /** Takes from a stranger, or another slot, only what this replica's own evidence needs. */
-  async addOwn(items: readonly CachedItem[], from: 'stranger' | 'copy'): Promise<AddOutcome[]> {
-    const sender = performance.now() - this.#startedMs < JOIN_MS ? 'copy' : from;
+  /** Takes only what this replica's own evidence needs. For a replica without a manifest. */
+  async addOwn(
+    items: readonly CachedItem[],
+    sender: 'first-owner' | 'copy',
+  ): Promise<AddOutcome[]> {
     const outcomes: AddOutcome[] = [];
+    const gaps = (await this.missing(0)).filter((key) => HAS_VARIANTS.test(key));
+    for (const key of gaps) this.#unconfirmed.add(key);
     let needed = await this.inventory.partsFor(this.#own, 0);
     for (const one of items) {
       if (needed.some(({ key }) => key === one.content.key)) {
-        outcomes.push(...(await this.inventory.add([one], sender)));
+        const [outcome = 'invalid'] = await this.inventory.add([one], sender);
+        outcomes.push(outcome);
+        if (sender === 'first-owner' && ['added', 'known'].includes(outcome))
+          this.#unconfirmed.delete(one.content.key);
         // The key of a chip's certificate is known only once its issuers are.
         needed = await this.inventory.partsFor(this.#own, 0);
       } else outcomes.push('skipped');
@@ -123,7 +130,7 @@ export class KeptEndorsements {
   }
 
   #save(): Promise<void> {
-    this.#saving ??= this.#file.save().finally(() => (this.#saving = undefined));
+    this.#saving ??= this.#file.save(this.#unconfirmed).finally(() => (this.#saving = undefined));
     return this.#saving;
   }
 

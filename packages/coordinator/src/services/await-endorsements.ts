@@ -13,6 +13,7 @@ import {
   type EvidenceProvider,
 } from '@witan/evidence';
 import { createIncarnationIdentity, systemClock } from '@witan/keys';
+import type { FirstOwners } from '@witan/manifest';
 import { EndorsementService } from '@witan/protocol';
 import type { EventLog } from '@witan/telemetry';
 import {
@@ -50,6 +51,7 @@ const ANY_PEER: ChannelVerifier<undefined> = {
 export async function awaitEndorsements(
   kept: KeptEndorsements,
   provider: EvidenceProvider<CoordinatorTee>,
+  firstOwners: FirstOwners | undefined,
   { config, log }: { readonly config: CoordinatorConfig; readonly log: EventLog },
 ): Promise<void> {
   let missing = await kept.missing(DOWNLOAD_MS);
@@ -63,7 +65,7 @@ export async function awaitEndorsements(
   };
   // Before any stranger can connect, because the first of Intel's documents stays.
   await askSlots([...missing]);
-  const services = [endorsementService(kept)];
+  const services = [endorsementService(kept, firstOwners)];
   const server = createAttestedServer<PeerClaims>({
     identity,
     prover: { evidenceTypes: [provider.kind], prove: proveWith(provider) },

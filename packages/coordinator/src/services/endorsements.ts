@@ -7,7 +7,13 @@ import {
   ENDORSEMENTS_PER_MESSAGE_MAX,
 } from '@witan/evidence';
 import { nodeCrypto } from '@witan/keys';
-import { checkApproval, type ValidatedManifest } from '@witan/manifest';
+import {
+  checkApproval,
+  isSignedByFirstOwner,
+  type Approval,
+  type FirstOwners,
+  type ValidatedManifest,
+} from '@witan/manifest';
 import { EndorsementService, type AddEndorsementsRequest } from '@witan/protocol';
 import {
   PublicError,
@@ -23,6 +29,7 @@ import type { PeerClaims } from '../evidence/rules.ts';
 /** @param active absent while the replica waits for its own endorsements */
 export function endorsementService(
   kept: KeptEndorsements | undefined,
+  firstOwners: FirstOwners | undefined,
   active?: Pick<ActiveManifest, 'manifest' | 'cluster'>,
 ): ServiceRegistration<PeerClaims> {
   return serviceRegistration<typeof EndorsementService, PeerClaims>(EndorsementService, {
@@ -42,7 +49,7 @@ export function endorsementService(
       const items = acceptable(() => decodeEndorsementList(request.items));
       const isStranger = !isMember && manifest === undefined;
       const outcomes = await (isStranger
-        ? kept.addOwn(items, 'stranger')
+        ? kept.addOwn(items, senderOf(firstOwners, request, peer))
         : kept.inventory.add(items, isMember ? 'copy' : 'owner'));
       return { outcomes, missing: isMember ? [] : [...(await kept.missing(0))] };
     },
@@ -58,19 +65,34 @@ export function endorsementService(
 /** The manifest is not confirmed by a quorum, which expired endorsements may have ended. */
 function requireOwner(
   active: ValidatedManifest,
-  { signature }: AddEndorsementsRequest,
+  request: AddEndorsementsRequest,
   { channelBinding }: AttestedPeer<PeerClaims>,
 ): void {
-  if (signature?.ownerFingerprint.byteLength !== 32) {
+  const approval = approvalIn(request);
+  if (approval === undefined) {
     const message = 'only an owner may add endorsements; pass --owner-key';
     throw new PublicError('PERMISSION_DENIED', 'OWNER_SIGNATURE_MISSING', message);
   }
-  const approval = {
-    ownerFingerprint: sha256Hex(toHex(signature.ownerFingerprint)),
-    signature: signature.signature,
-  };
   const check = { active, isFirst: false, crypto: nodeCrypto };
   acceptable(() =>
     checkApproval(approval, addEndorsementsBytes(channelBinding), check, 'signature'),
   );
+}
+
+/** The current owners are unknown, or sealed, so another signature is no error. */
+function senderOf(
+  firstOwners: FirstOwners | undefined,
+  request: AddEndorsementsRequest,
+  { channelBinding }: AttestedPeer<PeerClaims>,
+): 'first-owner' | 'copy' {
+  const approval = approvalIn(request);
+  if (firstOwners === undefined || approval === undefined) return 'copy';
+  const content = addEndorsementsBytes(channelBinding);
+  return isSignedByFirstOwner(firstOwners, approval, content, nodeCrypto) ? 'first-owner' : 'copy';
+}
+
+function approvalIn({ signature }: AddEndorsementsRequest): Approval | undefined {
+  if (signature?.ownerFingerprint.byteLength !== 32) return undefined;
+  const ownerFingerprint = sha256Hex(toHex(signature.ownerFingerprint));
+  return { ownerFingerprint, signature: signature.signature };
 }

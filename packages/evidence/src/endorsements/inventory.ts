@@ -25,10 +25,10 @@ export type AddOutcome = 'added' | 'known' | 'skipped' | 'superseded' | 'expired
 
 /**
  * Only an owner, like the configured source, decides the time of the last fetch and Intel's current
- * TCB evaluation data number. A `copy` is from a volume or a member, which hosts influence (I4). A
- * `stranger` may be an owner whom the replica does not know yet, and can replace a lent document.
+ * TCB evaluation data number. A `copy` is from a volume, a member or a stranger (I4). A
+ * `first-owner` may have been removed since, and can only replace a lent document.
  */
-export type Sender = 'owner' | 'copy' | 'stranger';
+export type Sender = 'owner' | 'copy' | 'first-owner';
 
 /** An item of a store. */
 export interface InventoryItem extends CachedItem {
@@ -135,7 +135,7 @@ export class EndorsementInventory {
     };
     if (sender !== 'owner' && item.version.tcbEvaluationDataNumber !== undefined) {
       const before = keeper.findLent(request, undefined);
-      keeper.lend(item, now, sender === 'stranger');
+      keeper.lend(item, now, sender === 'first-owner');
       const after = keeper.findLent(request, undefined);
       const kept = after?.item.version.tcbEvaluationDataNumber;
       if (kept !== item.version.tcbEvaluationDataNumber) return 'skipped';

@@ -79,6 +79,17 @@ export function countApprovals(
   }).length;
 }
 
+/** Whether any one of them signed the content. */
+export function isSignedByFirstOwner(
+  { owners }: FirstOwners,
+  approval: Approval,
+  content: Uint8Array,
+  crypto: Crypto,
+): boolean {
+  const owner = owners.find(({ fingerprint }) => fingerprint === approval.ownerFingerprint);
+  return owner !== undefined && isValid(approval, owner, content, crypto);
+}
+
 function isValid(approval: Approval, owner: Owner, content: Uint8Array, crypto: Crypto): boolean {
   try {
     checkSignature({ approval, owner, content, path: '', use: 'witan-approval+jws' }, { crypto });

@@ -23,7 +23,8 @@ import { clientFor, type StatusOptions } from '../status/status.ts';
 
 const RETRY_MS = 1_000;
 const SKIPPED =
-  'A replica without a manifest takes only its own items. Push again once the cluster serves.\n';
+  'A replica without a manifest takes only its own items, and changes between variants of ' +
+  'Intel’s documents only for a first owner. Push again once the cluster serves.\n';
 
 /** Options of `push`. */
 export interface PushOptions extends Omit<StatusOptions, 'watch'> {
