@@ -147,14 +147,12 @@ export function* parseManifestSlices(
     (allowQuorumLossAtGeneration ?? renewOnUpdate) !== undefined ||
     (section !== undefined && mesh !== undefined && hasLaterFields(section, mesh)) ||
     [...workloads.values()].some((one) => one.application !== undefined || hasGpus(one));
-  const withoutRevisions = needsFourth ? 4 : usual;
   const applications = top.optional('applications');
   const needsFifth =
     (applications ?? top.optional('deployers')) !== undefined ||
-    guests.some(hasDriversPcr) ||
-    guests.some(hasGpuSigners) ||
+    guests.some((one) => hasDriversPcr(one) || hasGpuSigners(one)) ||
     hasLaterIngress(mesh);
-  const stateVersion = needsFifth ? REVISIONS_SINCE : withoutRevisions;
+  const stateVersion = needsFifth ? REVISIONS_SINCE : needsFourth ? 4 : usual;
   yield;
   const content: ManifestContent = {
     bytes: copy,
