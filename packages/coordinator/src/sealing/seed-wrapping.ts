@@ -3,7 +3,7 @@
  * wrapped form on this replica's disk. After a total loss, it offers the unwrapped seeds to the
  * recovery.
  */
-import { explainError, backoffMs, type ClusterId } from '@witan/core';
+import { explainError, backoffMs, CodedError, type ClusterId } from '@witan/core';
 import { seedFromBytes, usesProcessorKey, type SealingSettings } from '@witan/keys';
 import { activeSeedOf, type HeldSeed, type Scheduler, type SeedBundle } from '@witan/replica';
 import type { GaugeValues } from '@witan/telemetry';
@@ -21,6 +21,8 @@ import {
 import { vaultTransit } from './vault-transit.ts';
 
 const BACKOFF = { minMs: 1_000, maxMs: 60_000 };
+/** `beforeWrap` can fail throughout an upgrade, at whose end no disk has the seed. */
+const HELD_BACKOFF = { minMs: 1_000, maxMs: 4_000 };
 
 export interface SeedWrappingOptions {
   readonly provider: SealingProvider;
@@ -84,6 +86,8 @@ export class SeedWrapping {
   #number: number | undefined;
   /** The wrapped seed to store on disk; initially the previous incarnation's. */
   #wrapped: Uint8Array | undefined;
+  /** The code with which `beforeWrap` last failed, unless it has succeeded since. */
+  #heldBy: string | undefined;
   #isStopped = false;
 
   constructor(options: SeedWrappingOptions) {
@@ -102,7 +106,8 @@ export class SeedWrapping {
   /** The provider's name and status. */
   state(): SealingState {
     const { provider } = this.#options;
-    return { provider: provider.name, ...provider.state() };
+    const held = this.#heldBy !== undefined && { failure: this.#heldBy };
+    return { provider: provider.name, ...held, ...provider.state() };
   }
 
   /** Call with the current state, and with the writer of the disk's metadata. */
@@ -151,8 +156,11 @@ export class SeedWrapping {
     const { provider, scheduler, onEvent, beforeWrap } = this.#options;
     const isMeant = (): boolean =>
       this.#clusterId === clusterId && this.#number === held.number && !this.#isStopped;
+    let isHeld = true;
     try {
       if (beforeWrap !== undefined) await beforeWrap();
+      isHeld = false;
+      this.#heldBy = undefined;
       const seed = seedFromBytes(held.seed.expose());
       const wrapped = await provider.wrap(seed, { clusterId, label: SEED_LABEL });
       if (!isMeant()) return;
@@ -160,11 +168,12 @@ export class SeedWrapping {
       onEvent('seed wrapped', { provider: provider.name });
     } catch (error) {
       if (!isMeant()) return;
+      if (isHeld && error instanceof CodedError) this.#heldBy = String(error.code);
       onEvent('wrapping the seed failed; retrying', {
         provider: provider.name,
         error: explainError(error),
       });
-      scheduler.after(backoffMs(attempt, BACKOFF), () => {
+      scheduler.after(backoffMs(attempt, isHeld ? HELD_BACKOFF : BACKOFF), () => {
         if (isMeant()) void this.#wrap(clusterId, held, attempt + 1);
       });
     }

@@ -13,6 +13,7 @@ import {
 } from '@witan/core';
 import { createGuestProvider } from '@witan/evidence';
 import { SealingGenerations, createSeed, type Seed } from '@witan/keys';
+import { ReplicaError } from '@witan/replica';
 import { VirtualScheduler } from '@witan/testkit';
 import { CoordinatorError } from '../../src/errors.ts';
 import { parseInitdata } from '../../src/initdata.ts';
@@ -70,7 +71,7 @@ class Vault implements SealingProvider {
   }
 }
 
-function world(earlier: readonly string[] = [], provider = new Vault()) {
+function world(earlier: readonly string[] = [], provider = new Vault(), more = {}) {
   const scheduler = new VirtualScheduler();
   const events: string[] = [];
   const noted: DiskClaims[] = [];
@@ -82,7 +83,7 @@ function world(earlier: readonly string[] = [], provider = new Vault()) {
   const onEvent = (event: string): void => {
     events.push(event);
   };
-  const wrapping = new SeedWrapping({ provider, earlier, scheduler, onEvent });
+  const wrapping = new SeedWrapping({ provider, earlier, scheduler, onEvent, ...more });
   return { scheduler, events, noted, noter, wrapping, provider };
 }
 
@@ -161,6 +162,19 @@ describe('seed wrapping', () => {
       4,
     );
     wrapping.stop();
+  });
+
+  it('reports that it may not wrap yet, and wraps soon after it may', async () => {
+    const error = new ReplicaError('REPLICA_NO_CLUSTER');
+    let isUpgraded = false;
+    const beforeWrap = () => (isUpgraded ? Promise.resolve() : Promise.reject(error));
+    const { wrapping, noter, scheduler, provider } = world([], new Vault(), { beforeWrap });
+    wrapping.changed(cluster, noter);
+    await scheduler.run(130_000);
+    expect.soft([provider.asked, wrapping.state().failure]).toEqual([0, error.code]);
+    isUpgraded = true;
+    await scheduler.run(5_000);
+    expect([provider.asked, wrapping.state().failure]).toEqual([1, undefined]);
   });
 
   it('keeps what the last incarnation had wrapped until there is a new one', async () => {
