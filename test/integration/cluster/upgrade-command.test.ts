@@ -70,6 +70,8 @@ async function members(): Promise<{
 
 const newest = async (): Promise<string> =>
   (await read('values.json')).coordinators[0]?.hostData ?? '';
+const applied = async (): Promise<readonly string[]> =>
+  (await kubectl.calls()).lines.filter((line) => line.startsWith('apply --filename'));
 let launches = 0;
 
 async function stop(at: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
@@ -258,7 +260,10 @@ it('scales up as the owners approve, and keeps the pods and all other settings',
     const [, proposal = ''] = /CLI_UPGRADE_WAITING: 1 of 2[^]*--proposal (\w+)/.exec(said) ?? [];
     await witan(0, 'approve', '--proposal', proposal, '--key', key('bob'), ...endpoints());
   }
+  const backups = { kind: 'ConfigMap', metadata: { name: 'witan-backups', namespace: 'default' } };
+  await kubectl.has({}, '', { live: [...live, backups] });
   expect(await change(6, ...scale)).toContain('safe to apply');
+  expect(await applied(), 'the backup job learns of them first').toEqual(['apply --filename=-']);
   const yaml = await readFile(path('work', 'coordinators.yaml'), 'utf8');
   for (const kept of [IMAGE, 'storage: 9Gi', 'key: by-hand', 'replicas: 5', '/dev/sev-guest'])
     expect(yaml).toContain(kept);
@@ -276,6 +281,8 @@ it('scales up as the owners approve, and keeps the pods and all other settings',
   expect(coordinators).toHaveLength(1);
   expect(workloads).toEqual((await read('made', 'manifest.json')).workloads);
   expect(await change(0, 'scale', '5', '--json')).toContain('"steps":[]');
+  const memory = ['upgrade', '--image', IMAGE, '--memory', '5Gi', '--dry-run', '--json'];
+  expect(await change(0, ...memory)).toContain('"steps":["apply","rollout"]');
 });
 
 it('does not go back to the Coordinators of outdated reference values', async () => {
@@ -303,14 +310,14 @@ it('lowers the minimum firmware level only with --allow-downgrade (I15)', async 
 });
 
 it('applies fewer replicas only after the others have left, and after older pods', async () => {
+  const before = await applied();
   const keep = ['--keep', path('work', 'manifest.json'), '--any-cluster'];
   await generateAndSet('made', ...keep);
   expect(await change(6, 'scale', '3', ...both())).toContain('accept only the builds');
   expect((await members()).slots).toHaveLength(5);
   await change(6, 'scale', '3', '--no-apply', '--skip-pod-check', ...both());
   expect(await members()).toMatchObject({ slots: { length: 3 }, members: { length: 3 } });
-  const { lines } = await kubectl.calls();
-  expect(lines.filter((line) => line.startsWith('apply --filename'))).toEqual([]);
+  expect(await applied()).toEqual(before);
 });
 
 const upgrade = (code: number, ...more: readonly string[]): Promise<string> =>

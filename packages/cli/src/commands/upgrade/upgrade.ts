@@ -377,13 +377,15 @@ async function resize(job: Job): Promise<void> {
   });
 }
 
-async function apply({ steps, options, owners, target, slots }: Job): Promise<void> {
+async function apply(job: Job): Promise<void> {
+  const { steps, options, owners, target, slots } = job;
   await owners.withCluster(({ deployment: { manifest }, members }) => {
     if (withTarget(manifest, target) !== manifest || !hasSlots(members, slots)) {
       throw blocked('another owner has changed the cluster meanwhile', 'rerun this command');
     }
     requireHealthy(members, slots);
-    return Promise.resolve();
+    // Before any replica is replaced, because the last step can wait days for other owners.
+    return refreshBackups(job, manifest);
   });
   if (options.helm !== undefined || options.kustomize !== undefined) {
     throw waiting(
@@ -396,6 +398,12 @@ async function apply({ steps, options, owners, target, slots }: Job): Promise<vo
   if (!options.apply)
     throw waiting('the objects are safe to apply now', `apply ${shellWord(path)}`);
   await steps.kubectl(['apply', '--filename', path]);
+}
+
+/** On Azure, the backup job is part of the installation instead. */
+async function refreshBackups({ steps, target }: Job, manifest: ValidatedManifest): Promise<void> {
+  if (target.settings.backups !== undefined) return;
+  await refreshSchedule(steps, target.settings, coordinatorsIn(manifest));
 }
 
 async function rollOut(job: Job): Promise<void> {
@@ -445,10 +453,11 @@ async function waitForMembers(
 
 /** Publishes the new reference values, and attests every replica. @returns the manifest's path */
 async function finish(
-  { steps, options, owners, target }: Job,
+  job: Job,
   workspace: Workspace,
   directories: readonly string[],
 ): Promise<string> {
+  const { steps, options, owners } = job;
   const { referenceValues, out } = options;
   const path = join(out, 'manifest.json');
   const { clusterId, manifest } = await owners.withCluster(({ deployment }) =>
@@ -456,9 +465,7 @@ async function finish(
   );
   await writeOutput({ path, content: manifest.bytes });
   const { installed, stored } = workspace;
-  // On Azure, the job is part of the installation.
-  if (target.settings.backups === undefined)
-    await refreshSchedule(steps, installed, coordinatorsIn(manifest));
+  await refreshBackups(job, manifest);
   if (stored !== undefined || (await fetchValues(steps, installed)) !== undefined) {
     const signers = await owners.signers(manifest);
     if (signers.length > 0)
