@@ -126,7 +126,8 @@ export const STEPS: Readonly<Record<string, Step>> = {
     fixture.owner.dist = build.dist;
     const command = { args: ['upgrade'], replicas: 3, killAt: /1 of 3 replicas/ };
     await replaceCoordinators(fixture, 'rolled to the next build', command);
-    const forget = { ...command, args: ['upgrade', '--forget-peers'] };
+    // It can miss a count while it asks the cluster for its leader.
+    const forget = { args: ['upgrade', '--forget-peers'], replicas: 3, killAt: /\d of 3 replicas/ };
     await replaceCoordinators(fixture, 'forgot the replaced build', forget);
   }),
   scale: plain(async (fixture) => {

@@ -176,7 +176,7 @@ async function expectReplacedBuildNamed(endpoints: readonly string[]): Promise<v
   // Without a key, the rotation stops after its checks.
   for (const command of [['verify'], ['rotate', 'seed', 'prepare']]) {
     const { stderr } = await runWitan(...command, ...of);
-    expect(stderr).toMatch(/no longer lists:\n +snp with initdata [0-9a-f]{64}/);
+    expect(stderr).toMatch(/trusts the retired Coordinators on snp with initdata [0-9a-f]{64}/);
   }
 }
 

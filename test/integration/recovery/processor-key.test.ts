@@ -1,5 +1,6 @@
 /** Power cuts of real processes that wrap the seed with their simulated processors' keys. */
-import { readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import {
   copyInUse,
   prepareUpgrade,
@@ -48,6 +49,13 @@ function stepsOf(test: DeploymentUnderTest) {
         const log = await readFile(cluster().layout.log(slot), 'utf8');
         const own = log.slice(log.lastIndexOf('own evidence verified'));
         return own.split('"seed wrapped"').length > seeds && own.includes('"journal opened"');
+      });
+      // An earlier journal has the seed under the key of the earlier processor or firmware.
+      await until(`a single journal of ${slot}`, 60_000, async () => {
+        const data = cluster().layout.data(slot);
+        const files = await readdir(data, { recursive: true }).catch(() => []);
+        const stored = files.filter((file) => /\.(wal|snap)$/.test(file));
+        return new Set(stored.map((file) => dirname(file))).size === 1;
       });
     }
     await waitUntilServing(cluster());
