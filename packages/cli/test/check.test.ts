@@ -1,6 +1,6 @@
 /** The diagnoses of `witan check` that the Kata tests cannot provoke, against a fake kubectl. */
 import { once } from 'node:events';
-import { rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { loadOrCreateTdxRoot } from '@witan/tee-sim';
 import { commonVendor, placeCommonVendor } from '@witan/tee-sim/testing';
@@ -92,7 +92,8 @@ it('collects a quote of each node and size, from which its next command takes RT
   expect(stdout).toMatch(/"ok":true.*encrypted volume was formatted.*you trust these hosts/);
   expect(cluster.commands.at(-1)).toMatch(/^delete namespace witan-check-/);
   const { next } = JSON.parse(stdout) as { next: string };
-  expect(next.match(/evidence\/\w+\/(?:\.\.%2Fa|b)-/g)).toHaveLength(6);
+  expect(next.match(/evidence\/\w+\/(?:\.\.%2Fa|b)-/g)).toHaveLength(8);
+  expect(next).toContain('2x3072');
   // A later run with another RTMR0 warns, and leaves those quotes alone.
   const later = await check({ tee: 'tdx', launch: { vcpus: 7 } });
   expect(later.stderr).toContain('b: 2x5120: rtmr0 differs');
@@ -102,6 +103,20 @@ it('collects a quote of each node and size, from which its next command takes RT
     `--out=${desk.path('guest.json')}`,
   ]);
   expect(made.stdout).toMatch(/rtmr0 +(02){48},(01){48},(03){48}\n/);
+  // Values that name no size are those of version 0.3.0.
+  const values = await readFile(desk.path('guest.json'), 'utf8');
+  await writeFile(desk.path('former.json'), values.replace('"coordinatorMemory": "3Gi",', ''));
+  for (const [name, memory] of Object.entries({ guest: '3Gi', former: '1Gi' })) {
+    const { stdout: yaml, stderr } = await desk.witan([
+      'install',
+      '--tee=tdx',
+      `--image=registry.invalid/coordinator@sha256:${'c4'.repeat(32)}`,
+      `--reference-values-from=${desk.path(`${name}.json`)}`,
+      `--reference-values=${desk.path(`${name}-values.json`)}`,
+    ]);
+    expect(yaml, stderr).toContain(`memory: ${memory}`);
+    expect(stderr.includes('1Gi of memory')).toBe(memory === '1Gi');
+  }
 });
 
 const startError = (message: string): object => ({

@@ -25,6 +25,8 @@ export interface MeasuredGuest {
   readonly digestsByVcpus?: Readonly<Record<string, readonly string[]>>;
   /** Shows signers that the guest is closed. Absent for an open guest. */
   readonly launchRecord?: LaunchRecord;
+  /** TDX: the Coordinators' memory limit that `rtmr0` covers. */
+  readonly coordinatorMemory?: string;
 }
 
 const GUESTS_MAX = 16;
@@ -38,7 +40,13 @@ const FIELDS = [
   'values',
   'digestsByVcpus',
   'launchRecord',
+  'coordinatorMemory',
 ];
+
+/** Whether a value is a Coordinator's memory limit, from 1Gi to 99Gi. */
+export function isMemoryLimit(value: unknown): boolean {
+  return typeof value === 'string' && /^[1-9][0-9]?Gi$/.test(value);
+}
 
 /** @throws CliError CLI_REFERENCE_VALUES_INVALID */
 export function parseGuests(value: unknown): readonly MeasuredGuest[] {
@@ -72,6 +80,8 @@ function parseGuest(value: unknown, path: string): MeasuredGuest {
     isObject(digests) && Object.entries(digests).every(isEntry),
     'a list of digests for each number of vCPUs',
   );
+  if ('coordinatorMemory' in value)
+    demand('coordinatorMemory', isMemoryLimit(value['coordinatorMemory']), '1Gi to 99Gi');
   if ('launchRecord' in value) parseRecord(value['launchRecord'], `${path}.launchRecord`);
   const guest = value as unknown as MeasuredGuest;
   checkedTemplate(valuesOfAnySize(guest), `${path}.values`);

@@ -4,19 +4,20 @@ import { memoryFindings } from '../../src/commands/doctor/limits.ts';
 import {
   memoryOnTdx,
   mergeOptions,
-  readRecordedOptions,
   settingsOfOptions,
 } from '../../src/commands/install/recorded-options.ts';
 
 it('changes on TDX only together with new reference values', () => {
-  const { memory: _, ...released } = mergeOptions({});
-  const previous = readRecordedOptions(released);
-  expect(memoryOnTdx({}, previous)).toBe('1Gi');
-  expect(memoryOnTdx({}, readRecordedOptions(mergeOptions({})))).toBe('3Gi');
-  expect(() => memoryOnTdx({ memory: '3Gi' }, previous)).toThrow(
+  expect(memoryOnTdx({}, '1Gi', '3Gi')).toBe('1Gi');
+  expect(() => memoryOnTdx({ memory: '3Gi' }, '1Gi')).toThrow(
     expect.objectContaining({ code: 'CLI_USAGE' }),
   );
-  expect(memoryOnTdx({ memory: '3Gi', referenceValuesFrom: 'new.json' }, previous)).toBe('3Gi');
+  expect(memoryOnTdx({ memory: '3Gi' }, '1Gi', '3Gi')).toBe('3Gi');
+  expect(memoryOnTdx({ memory: '3Gi', referenceValuesFrom: 'new.json' }, '1Gi')).toBe('3Gi');
+});
+
+it('is the former one on TDX for a backup, which does not record it', () => {
+  expect(memoryOnTdx({}, '')).toBe('1Gi');
 });
 
 it.for(['3', '0Gi', '3GB'])('is not %s', (memory) => {

@@ -98,6 +98,8 @@ export const STORAGE = '2Gi';
 
 /** Fits the most connections, a flood, and a state of 186 MiB; see docs/install/sizing.md. */
 export const MEMORY = '3Gi';
+/** The limit up to version 0.3.0. TDX reference values that name no other are measured for it. */
+export const FORMER_MEMORY = '1Gi';
 
 /** The memory limit of each replica. On Azure, the journal counts as memory. */
 export function memoryOf({ tee, memory }: Pick<InstallSettings, 'tee' | 'memory'>): string {

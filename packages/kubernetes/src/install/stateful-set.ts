@@ -390,8 +390,8 @@ function resourcesOf(settings: Pick<InstallSettings, 'tee' | 'memory'>): Fields 
 }
 
 /** The limits that size a Coordinator's virtual machine on real hardware. */
-export function coordinatorDemand(): PodDemand {
-  const spec = { containers: [{ resources: resourcesOf({ tee: 'snp' }) }] };
+export function coordinatorDemand(memory?: string): PodDemand {
+  const spec = { containers: [{ resources: resourcesOf({ tee: 'snp', memory }) }] };
   return podDemand({ value: spec, path: CONTAINER }, { value: {}, path: CONTAINER });
 }
 

@@ -1,6 +1,7 @@
 /** `witan check`: tests a cluster without Coordinators, and stops at the first failing step. */
 import { join } from 'node:path';
 import { CodedError, describeError, type Clock } from '@witan/core';
+import { MEMORY } from '@witan/kubernetes/settings';
 import { systemClock } from '@witan/keys';
 import { timeoutMsOf } from '../../context.ts';
 import { CliError } from '../../errors.ts';
@@ -152,7 +153,7 @@ function failureOf(error: unknown, signal: AbortSignal): Failure {
 function nextCommand(
   { parsed }: RunContext,
   directory: string,
-  { options }: Plan,
+  { options, guest }: Plan,
   evidence: readonly string[],
 ): string {
   const given = SHARED.filter((key) => parsed.getOptionValueSource(key) === 'cli').flatMap((key) =>
@@ -161,5 +162,6 @@ function nextCommand(
       .flatMap((value) => (typeof value === 'string' ? [flagOf(key), value] : [flagOf(key)])),
   );
   const words = [directory, ...given, ...evidence.flatMap((path) => ['--evidence', path])];
+  if (guest.tee === 'tdx') words.push('--coordinator-memory', MEMORY);
   return `witan evidence reference-values ${words.map(shellWord).join(' ')}`;
 }

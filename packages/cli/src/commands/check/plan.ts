@@ -1,6 +1,7 @@
 /** What `witan check` expects of the nodes. All options are checked before the cluster is used. */
 import { randomBytes } from 'node:crypto';
 import { coordinatorDemand, limitsFor, machineSize } from '@witan/kubernetes';
+import { FORMER_MEMORY } from '@witan/kubernetes/settings';
 import type { MachineSize, NetworkSettings, Placement, PodDemand, Sizing } from '@witan/kubernetes';
 import type { CommandContext } from '../../context.ts';
 import { CliError, missingOption, wrongOption } from '../../errors.ts';
@@ -136,7 +137,7 @@ async function imagesOf(
     : wrongOption({ ...fields, found: registry });
 }
 
-/** On TDX, each size has its own RTMR0, so that of a pod without limits is always included. */
+/** On TDX, each size has its own RTMR0, so the default sizes are always included. */
 function sizesOf(sizing: Sizing, tee: string, given: readonly string[]): Plan['sizes'] {
   const option = '--size';
   if (given.length > SIZES_MAX)
@@ -152,7 +153,8 @@ function sizesOf(sizing: Sizing, tee: string, given: readonly string[]): Plan['s
     const expected = 'the vCPUs and MiB of a machine of this class, such as 3x4096';
     throw wrongOption({ option, expected, found: text.slice(0, 80) });
   });
-  if (tee === 'tdx') others.unshift(sized({ cpuMillis: 0, memoryBytes: 0 }));
+  const always = [{ cpuMillis: 0, memoryBytes: 0 }, coordinatorDemand(FORMER_MEMORY).limits];
+  if (tee === 'tdx') others.unshift(...always.map(sized));
   const first = sized(coordinatorDemand().limits);
   const byName = new Map(others.map((size) => [size.name, size]));
   byName.delete(first.name);

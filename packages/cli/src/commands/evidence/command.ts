@@ -87,6 +87,7 @@ export const EVIDENCE_COMMANDS: readonly Definition[] = [
       ),
       ...PLATFORM,
       '--rtmr0 <digests>': 'TDX: accepted values instead of --evidence, or "any"',
+      '--coordinator-memory <size>': 'TDX: the Coordinators’ memory limit that RTMR0 covers',
       '--max-vcpus <n>': { help: 'measure machines with up to this many vCPUs', default: '64' },
       '--explain <digest|file>':
         'write nothing; find the vCPU count and setting that give a refused measurement',

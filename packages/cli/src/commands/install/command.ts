@@ -56,7 +56,7 @@ export const COORDINATOR_SETTINGS: Flags = {
   '--allow-old-tdx-kernel':
     'allow a TDX guest kernel before Linux 6.16, on which the host can swap the initdata',
   ...PLACEMENT,
-  '--memory <size>': `memory limit of each Coordinator (default: ${MEMORY}, or 4Gi on Azure)`,
+  '--memory <size>': `memory per Coordinator (default: ${MEMORY}; Azure: 4Gi; TDX: as measured)`,
   '--owner <file>': repeatable(
     'public key of an owner who approves the first manifest (default: anyone can set it)',
   ),

@@ -15,6 +15,7 @@ import {
   PEER_POD_CLASS,
   unsoundCloud,
 } from '@witan/kubernetes';
+import { FORMER_MEMORY } from '@witan/kubernetes/settings';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { remember } from '../../contexts/remember.ts';
@@ -60,6 +61,7 @@ import {
   memoryOnTdx,
   mergeOptions,
   settingsOfOptions,
+  warnOfMemory,
   type RecordedOptions,
 } from './recorded-options.ts';
 import { checkRisks, type RiskOptions } from './risks.ts';
@@ -163,7 +165,6 @@ export async function resolveInstallation(
   }
   const network = await mergeNetwork(options, inUse?.options.network);
   const recorded = { ...mergeOptions(options, inUse?.options), network };
-  if (tee === 'tdx' && inUse !== undefined) recorded.memory = memoryOnTdx(options, inUse.options);
   const plain = settingsOfOptions(recorded);
   if (isOnAzure(tee) && plain.replicas === 1) {
     throw usage('--replicas', 'at least 3, because on Azure they keep their data in memory', '1');
@@ -174,13 +175,16 @@ export async function resolveInstallation(
   const services = withAutoUnseal(options.autoUnseal, tee, given, inUse?.services);
   const firstOwners = await firstOwnersFor(options, inUse?.firstOwners);
   const hardware = await hardwareOf(options, tee, simulatedTee, inUse, keptImages);
+  const guest = hardware.guests?.find((one) => one.runtimeClass === hardware.runtimeClass);
+  const before = inUse && (inUse.options.memory ?? FORMER_MEMORY);
+  if (tee === 'tdx') recorded.memory = memoryOnTdx(options, before, guest?.coordinatorMemory);
   const settings = {
     ...plain,
+    memory: recorded.memory || undefined,
     ...services,
     network,
     blocksHttp: needsHttpBlock(tee, services),
-    commandLine: hardware.guests?.find((one) => one.runtimeClass === hardware.runtimeClass)
-      ?.commandLine,
+    commandLine: guest?.commandLine,
     firstOwners,
     allowOldTdxKernel: options.allowOldTdxKernel === true,
     tee,
@@ -201,6 +205,7 @@ export async function resolveInstallation(
     weakValues(hardware),
     checkRisks(options, settings),
     warnWithoutOwners(firstOwners),
+    warnOfMemory(recorded),
     isOnAzure(tee) ? totalLossWarning(plain.name) : powerCutNote(services),
     checkGuestPull(settings),
     inUse === undefined ? '' : describeNetworkChanges(inUse.options.network, network),

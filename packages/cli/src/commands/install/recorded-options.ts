@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { fieldsOf, JsonField } from '@witan/core';
 import { KUBERNETES_MINOR, REPLICAS, STORAGE, type InstallSettings } from '@witan/kubernetes';
 import type { NetworkSettings } from '@witan/kubernetes';
-import { MEMORY, type ContainerRuntime } from '@witan/kubernetes/settings';
+import { FORMER_MEMORY, type ContainerRuntime } from '@witan/kubernetes/settings';
 import { wrongOption, invalidValues } from '../../errors.ts';
 import { containerRuntimeIn } from '../../reference-values/container-runtime.ts';
 import { flagOf, networkIn } from '../../reference-values/network.ts';
@@ -95,20 +95,31 @@ export function readRecordedOptions(value: unknown, service = ''): Partial<Recor
 }
 
 /**
- * TDX measures the VM's size in RTMR0, so an installation keeps its memory until it has new values.
+ * TDX measures the VM's size in RTMR0, so the memory limit follows the reference values.
  *
- * @param previous lacks `memory` if it is of version 0.3.0 or earlier
+ * @param before the limit of the running Coordinators, if there are any
+ * @param measured the limit that the reference values name
  * @throws CliError CLI_USAGE
  */
 export function memoryOnTdx(
   given: { readonly memory?: string; readonly referenceValuesFrom?: string },
-  previous: Partial<RecordedOptions>,
+  before: string | undefined,
+  measured: string = FORMER_MEMORY,
 ): string {
-  const before = (previous.memory ?? '1Gi') || MEMORY;
-  const memory = (given.memory ?? before) || MEMORY;
-  if (memory === before || given.referenceValuesFrom !== undefined) return memory;
-  const expected = `${before}, or --reference-values-from with the RTMR0 of the new VM size`;
+  const memory = (given.memory ?? before ?? '') || measured;
+  const isCovered = memory === measured || given.referenceValuesFrom !== undefined;
+  if (memory === before || isCovered) return memory;
+  const expected = `${before ?? measured}, or --reference-values-from with that size’s RTMR0`;
   throw wrongOption({ option: '--memory', expected, found: memory });
+}
+
+/** A warning if the limit is below the Coordinators' budget, or the empty string. */
+export function warnOfMemory({ memory }: RecordedOptions): string {
+  if (memory !== FORMER_MEMORY) return '';
+  return (
+    `Warning: with ${memory} of memory, a flood of requests can crash a Coordinator. ` +
+    'See docs/install/sizing.md#memory to raise the limit.\n'
+  );
 }
 
 /** The settings that `RecordedOptions` determine. */

@@ -5,6 +5,7 @@ import type { CommandContext } from '../../../context.ts';
 import { CliError, wrongOption } from '../../../errors.ts';
 import { refuseExisting, writeOutput } from '../../../files.ts';
 import {
+  isMemoryLimit,
   parseGuests,
   valuesOfAnySize,
   type MeasuredGuest,
@@ -63,13 +64,14 @@ export interface GuestOptions extends ReleaseOptions {
 /** Options as commander gives them. */
 export interface ReferenceValuesOptions extends GuestOptions, PlatformOptions {
   readonly maxVcpus: string;
+  readonly coordinatorMemory?: string;
   readonly explain?: string;
   readonly into?: string;
   readonly out?: string;
 }
 
 /** The part of a guest that depends on its TEE. */
-interface Measured extends Pick<MeasuredGuest, 'values' | 'digestsByVcpus'> {
+interface Measured extends Pick<MeasuredGuest, 'values' | 'digestsByVcpus' | 'coordinatorMemory'> {
   readonly warnings: readonly string[];
 }
 
@@ -247,6 +249,9 @@ async function measureTdx(
   options: ReferenceValuesOptions,
   clock: Clock | undefined,
 ): Promise<Measured> {
+  const { coordinatorMemory: memory } = options;
+  if (memory !== undefined && !isMemoryLimit(memory))
+    throw wrongOption({ option: '--coordinator-memory', expected: '1Gi to 99Gi', found: memory });
   const { mrTd, rtmr1 } = tdxImage(guest);
   const rtmr2Of = (count: number): readonly string[] => rtmr2Values(guest, lineOf(count));
   const isMeasured = (found: ReadonlyMap<string, string>): boolean =>
@@ -257,9 +262,10 @@ async function measureTdx(
   const values = { tee: 'tdx', mrTd: [mrTd], ...fields, rtmr1: [rtmr1] };
   // Nothing extends RTMR3 unless `enable_eventlog` is set in aa.toml.
   const rtmr3 = ['00'.repeat(48)];
+  const rest = { warnings, ...(memory !== undefined && { coordinatorMemory: memory }) };
   return lineOf(1) === lineOf(2)
-    ? { values: { ...values, rtmr2: rtmr2Of(1), rtmr3 }, warnings }
-    : { values: { ...values, rtmr3 }, digestsByVcpus: byCount(counts, rtmr2Of), warnings };
+    ? { values: { ...values, rtmr2: rtmr2Of(1), rtmr3 }, ...rest }
+    : { values: { ...values, rtmr3 }, digestsByVcpus: byCount(counts, rtmr2Of), ...rest };
 }
 
 function byCount(
