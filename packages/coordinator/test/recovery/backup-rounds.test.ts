@@ -1,5 +1,5 @@
 /** Downloads of backups, which anybody can start. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { BackupRounds } from '../../src/services/owner/backup-rounds.ts';
 
 /** Each file ends with the number of its snapshot. */
@@ -54,6 +54,22 @@ it.for([
     for (const reader of strangers.slice(-kept)) expect(await rest(reader)).toHaveLength(1);
   },
 );
+
+it('ends a slow download, and not the idlest, for a caller with several addresses', async () => {
+  const now = vi.spyOn(performance, 'now').mockReturnValue(0);
+  onTestFinished(() => now.mockRestore());
+  const described = [1, 4_000_000, 1].map((bytes) => new Uint8Array(bytes));
+  const take = () => Promise.resolve({ described, plain: [], receipt: new Uint8Array() });
+  const rounds = new BackupRounds(take, 0);
+  const owner = await stalled(rounds, 'owner');
+  await owner.next();
+  const first = await stalled(rounds, 'first');
+  // Both keep pace at the first look.
+  now.mockReturnValueOnce(0).mockReturnValueOnce(0).mockReturnValue(2500);
+  await stalled(rounds, 'second');
+  expect(await rest(owner)).toHaveLength(1);
+  await expect(rest(first)).rejects.toMatchObject({ code: 'BACKUP_TIMED_OUT' });
+});
 
 it('sends the receipt only with the last chunk', async () => {
   const parts = await Array.fromAsync(downloads().rounds.read('described', 'a'));
