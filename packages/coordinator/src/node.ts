@@ -422,7 +422,7 @@ class Wiring {
       parseManifest,
       clock: systemClock,
       replica: this.#replica,
-      restore: new PendingRestore(this.#replica, initdata.firstOwners !== undefined),
+      restore: new PendingRestore(this.#replica, this.#network, initdata.firstOwners !== undefined),
       backups: new BackupCoverage(),
       capacity: this.#capacity,
       writer: new Writer({

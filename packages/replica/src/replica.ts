@@ -218,6 +218,12 @@ export class Replica {
     return this.#recovery.tryBackup(backup, seed);
   }
 
+  /** See `Custody.mayTryShares`. */
+  mayTryShares(peer: IncarnationId): boolean {
+    const isFounder = this.#cluster?.members().some(({ incarnation }) => incarnation === peer);
+    return isFounder === true && this.#custody.mayTryShares(peer);
+  }
+
   /** Whether another slot has begun to restore this backup. */
   async isRestoredByPeer(backup: BackupLog): Promise<boolean> {
     const answers = await probePeers(this.#options, this.peerStatus());

@@ -50,23 +50,31 @@ const newest = () => readBackup(file('newest'), nodeCrypto);
 beforeAll(async () => {
   const { layout } = test.current.cluster;
   assert.equal((await witan('config', 'backup', 'save', path('older.backup'))).code, 0);
-  // The same Coordinators, as after install --owner with Alice's key.
+  // The same Coordinators, as after install --owner. Only Alice has approved the first manifest.
   const manifest = read(test.current.manifestFile);
-  const keys = manifest.owners.filter(({ name }) => name === 'alice').map((one) => one.publicKey);
-  const owned = JSON.stringify({ ...read(layout.initdata), firstOwners: { keys, threshold: 1 } });
-  writeFileSync(path('owned.initdata'), owned);
-  const entry = { ...manifest.coordinators[0], hostData: hash('sha256', owned) };
-  const coordinators = [...manifest.coordinators, entry];
+  const entries = ['alice', 'alice+carol'].map((names) => {
+    const owners = manifest.owners.filter(({ name }) => names.includes(name));
+    const firstOwners = { keys: owners.map((one) => one.publicKey), threshold: 1 };
+    const owned = JSON.stringify({ ...read(layout.initdata), firstOwners });
+    writeFileSync(path(`${names}.initdata`), owned);
+    return { ...manifest.coordinators[0], hostData: hash('sha256', owned) };
+  });
+  const coordinators = [...manifest.coordinators, ...entries];
   for (const one of [test.current.manifestFile, layout.referenceValues])
     writeFileSync(one, JSON.stringify({ ...read(one), coordinators }));
   await test.current.set(test.current.manifestFile);
-  assert.equal((await witan('config', 'backup', 'save', path('newest.backup'))).code, 0);
+  // As the CronJob does: a first contact, with nothing but the manifest's Coordinators.
+  writeFileSync(path('values.json'), JSON.stringify({ coordinators }));
+  const job = ['--keep=16', `--reference-values=${path('values.json')}`];
+  const saved = await witan('job', 'backup', 'save', path('newest.backup'), ...job);
+  assert.equal(saved.code, 0, saved.stderr);
+  assert.doesNotMatch(saved.stderr, /still ask for a backup/);
 });
 
-async function reinstall(isOwned: boolean): Promise<void> {
+async function reinstall(isOwned: boolean, names = 'alice'): Promise<void> {
   const { cluster } = test.current;
   const program = PROGRAMS.find(({ name }) => name === 'coordinator') ?? assert.fail();
-  const initdataFile = isOwned ? path('owned.initdata') : cluster.layout.initdata;
+  const initdataFile = isOwned ? path(`${names}.initdata`) : cluster.layout.initdata;
   const slots = cluster.slots.map(({ slot }) => slot);
   for (const slot of slots) await cluster.killSlot(slot);
   for (const slot of slots) {
@@ -76,8 +84,13 @@ async function reinstall(isOwned: boolean): Promise<void> {
   await phase('founded');
 }
 
-async function withClient<Value>(use: (client: Client) => Promise<Value>): Promise<Value> {
-  const client = await clientOf(test.current.cluster);
+async function withClient<Value>(
+  use: (client: Client) => Promise<Value>,
+  only?: number,
+): Promise<Value> {
+  const { cluster } = test.current;
+  const endpoints = cluster.endpoints.filter((_, at) => (only ?? at) === at);
+  const client = await clientOf(cluster, endpoints);
   return await use(client).finally(() => client.close());
 }
 
@@ -85,11 +98,11 @@ const upload = (...args: Parameters<Client['restoreBackup']>): Promise<void> =>
   withClient((client) => client.restoreBackup(...args));
 
 /** Submits a share for the newest backup. */
-function submit(share: Secret, toAllEndpoints: boolean): Promise<unknown> {
+function submit(share: Secret, toAllEndpoints: boolean, only?: number): Promise<unknown> {
   const { floor } = newest().header;
   const acceptMissing = [changesAfter({ ...floor, index: floor.commitIndex })];
   const submission = { share, floor: undefined, acceptMissing, toAllEndpoints };
-  return withClient((client) => client.submitShare(submission));
+  return withClient((client) => client.submitShare(submission), only);
 }
 
 async function shareOf(name: string): Promise<Secret> {
@@ -121,7 +134,7 @@ function restoreAs(name: string): readonly string[] {
 }
 
 it('is not bound by a forged backup and its share, with first owners (I12)', async () => {
-  await reinstall(true);
+  await reinstall(true, 'alice+carol');
   const forged = await forge(newest().header.floor.clusterId);
   for (const { bytes, proof } of [await forge(clusterId('ab'.repeat(32))), forged]) {
     await upload(bytes, proof);
@@ -132,7 +145,7 @@ it('is not bound by a forged backup and its share, with first owners (I12)', asy
   expect((await witan('bob', ...restoreAs('bob'), '--wait=0')).code).toBe(6);
   await expect(upload(file('older'))).rejects.toMatchObject(NOT_EMPTY);
   await upload(forged.bytes, forged.proof);
-  expect((await witan('alice', ...restoreAs('alice'), '--wait=0')).code).toBe(6);
+  expect((await witan('carol', ...restoreAs('carol'), '--wait=0')).code).toBe(6);
   await expect(upload(forged.bytes, forged.proof)).rejects.toMatchObject(NOT_EMPTY);
   const { stdout, stderr } = await witan('bob', ...restoreAs('bob'), '--json');
   expect(JSON.parse(stdout), stderr).toMatchObject({ epoch: 2, generation: 2 });
@@ -154,6 +167,14 @@ it('is restored without a proof, by shares that go to single replicas', async ()
   await submit(await shareOf('bob'), false);
   await phase('sealed');
   await submit(await shareOf('carol'), false);
+  await waitUntilServing(test.current.cluster);
+});
+
+it('is restored by shares that go to different replicas, with first owners', async () => {
+  await reinstall(true);
+  await upload(file('newest'));
+  await submit(await shareOf('bob'), false, 0);
+  await submit(await shareOf('carol'), false, 2);
   await waitUntilServing(test.current.cluster);
 });
 

@@ -1,13 +1,16 @@
 /**
  * Keeps an uploaded backup away from the replica until it is known to be an owner's, because a
- * restore binds the process to that cluster for life (I12). Shares that wait here go to no peer.
+ * restore binds the process to that cluster for life (I12). Shares that wait here go only to
+ * twins that founded the same empty cluster, and at which the same backup waits.
  */
-import { bytesEqual, Secret, type Sha256Hex } from '@witan/core';
+import { bytesEqual, epoch, Secret, type Sha256Hex } from '@witan/core';
 import { changesAfter } from '@witan/manifest';
 import {
   progressOf,
   ReplicaError,
   type BackupLog,
+  type PeerCalls,
+  type RecoveryNotice,
   type RecoveryProgress,
   type Replica,
   type ShareSubmission,
@@ -32,13 +35,15 @@ const idOf = ({ claim }: BackupLog): string => claim.held.incarnation;
 
 export class PendingRestore {
   readonly #replica: Replica;
+  readonly #peers: Pick<PeerCalls, 'recover'>;
   readonly #hasFirstOwners: boolean;
   #pending: Pending | undefined;
   /** The ID of the backup that the replica has. */
   #begun: string | undefined;
   #isWatching = false;
 
-  constructor(replica: Replica, hasFirstOwners: boolean) {
+  constructor(replica: Replica, peers: Pick<PeerCalls, 'recover'>, hasFirstOwners: boolean) {
+    this.#peers = peers;
     this.#replica = replica;
     this.#hasFirstOwners = hasFirstOwners;
   }
@@ -97,6 +102,16 @@ export class PendingRestore {
     return { owner };
   }
 
+  /** @returns undefined unless the sender asks for the waiting shares, and may have them */
+  answer({ self, boundTo, held }: RecoveryNotice): RecoveryNotice | undefined {
+    const pending = this.#current();
+    if (pending === undefined || boundTo !== undefined) return undefined;
+    if (held[0]?.incarnation !== idOf(pending.backup)) return undefined;
+    if (!this.#replica.mayTryShares(self.incarnation)) return undefined;
+    if (pending.submissions.some(({ noForwarding }) => noForwarding === true)) return undefined;
+    return { ...this.#noticeOf(pending), shares: pending.shares.shares() };
+  }
+
   /** That of the waiting backup, or else of the replica. */
   recoveryProgress(): RecoveryProgress | undefined {
     const pending = this.#current();
@@ -123,8 +138,12 @@ export class PendingRestore {
   }
 
   #current(): Pending | undefined {
-    if (this.#pending !== undefined && !this.#replica.mayRestore(this.#pending.backup)) this.drop();
-    return this.#pending;
+    const pending = this.#pending;
+    if (pending === undefined || this.#replica.mayRestore(pending.backup)) return pending;
+    // It stays while a replica that has left its empty cluster learns what the others recover.
+    const { clusterId } = pending.backup.claim.held;
+    if (!this.#replica.isEmpty || (this.#replica.boundTo ?? clusterId) !== clusterId) this.drop();
+    return undefined;
   }
 
   /** Whether the shares decrypt a state that the first owners began. */
@@ -149,7 +168,7 @@ export class PendingRestore {
 
   /** Owners may give their shares to only one replica, so the others follow it. */
   #watch(): void {
-    this.#isWatching = this.isWaiting;
+    this.#isWatching = this.#pending !== undefined;
     if (!this.#isWatching) return;
     // A backup that the replica refuses is dropped, and no caller waits for that error.
     const again = (): void => this.#watch();
@@ -158,8 +177,34 @@ export class PendingRestore {
 
   async #followPeers(): Promise<void> {
     const pending = this.#current();
-    if (pending === undefined || !(await this.#replica.isRestoredByPeer(pending.backup))) return;
-    if (pending === this.#current()) this.#raise(pending, RANK.owner);
+    if (pending === undefined) return;
+    const isBegun = await this.#replica.isRestoredByPeer(pending.backup);
+    if (!isBegun && pending.submissions.length > 0) await this.#gatherShares(pending);
+    if (pending !== this.#current()) return;
+    if (isBegun || this.#opens(pending)) this.#raise(pending, RANK.owner);
+  }
+
+  /** Each owner may have reached another replica. What they authorise stays there for now. */
+  async #gatherShares(pending: Pending): Promise<void> {
+    const notice = this.#noticeOf(pending);
+    const members = this.#replica.cluster?.members() ?? [];
+    const asked = members
+      .filter(({ slot }) => slot !== notice.self.slot)
+      .map(async ({ slot, incarnation }) => {
+        const { shares } = (await this.#peers.recover(slot, incarnation, notice)).value;
+        try {
+          if (pending === this.#current()) for (const share of shares) pending.shares.add(share);
+        } finally {
+          for (const share of shares) share.wipe();
+        }
+      });
+    await Promise.allSettled(asked);
+  }
+
+  #noticeOf({ backup }: Pending): RecoveryNotice {
+    const { self } = this.#replica.peerStatus();
+    const nothing = { headers: [], shares: [], authorisations: [], nextManifests: [] };
+    return { ...nothing, self, opened: false, held: [backup.claim.held], promised: epoch(1) };
   }
 }
 

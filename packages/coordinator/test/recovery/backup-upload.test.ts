@@ -1,7 +1,15 @@
 /** Uploads of backups, which anybody can make. */
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { clusterId, epoch, generation, incarnationId, slotName, unixMillis } from '@witan/core';
+import {
+  clusterId,
+  epoch,
+  generation,
+  incarnationId,
+  Secret,
+  slotName,
+  unixMillis,
+} from '@witan/core';
 import { dealShares, encodeShare, nodeCrypto, openShare, seedFromBytes, spkiOf } from '@witan/keys';
 import {
   BACKUP_CHUNK_BYTES,
@@ -10,7 +18,7 @@ import {
   NO_TRANSITION,
   readBackup,
 } from '@witan/manifest';
-import type { BackupLog, Replica } from '@witan/replica';
+import type { BackupLog, RecoveryNotice, Replica } from '@witan/replica';
 import { capacityFor } from '../../src/capacity.ts';
 import { backupLog } from '../../src/recovery/backup-log.ts';
 import { PendingRestore } from '../../src/recovery/pending-restore.ts';
@@ -19,6 +27,7 @@ import type { ServiceContext } from '../../src/services/context.ts';
 
 const STATE_BYTES_MAX = 512 * 1024 * 1024;
 const self = incarnationId('5e'.repeat(32));
+const peers = { recover: () => Promise.reject(new Error('unreachable')) };
 const state = Buffer.from('any bytes, such as the public key of a replica');
 const stateSha256 = createHash('sha256').update(state).digest();
 
@@ -87,11 +96,11 @@ describe('an uploaded backup', () => {
     const restored: BackupLog[] = [];
     const replica = {
       isEmpty: true,
-      mayRestore: () => true,
+      mayRestore: (): boolean => true,
       peerStatus: () => ({ self: { incarnation: self } }),
       restore: (backup: BackupLog) => restored.push(backup),
     };
-    const restore = new PendingRestore(replica as unknown as Replica, false);
+    const restore = new PendingRestore(replica as unknown as Replica, peers, false);
     onTestFinished(() => restore.drop());
     const context = { replica, restore, capacity: capacityFor(limitBytes), crypto: nodeCrypto };
     const { methods } = backupService(context as unknown as ServiceContext);
@@ -174,6 +183,35 @@ describe('an uploaded backup', () => {
     expect((await upload(selfSigned(), 0, other())).code).toBe('BACKUP_INVALID');
     const mixed = { ...own(), share: other().share };
     expect((await upload(selfSigned(), 0, mixed)).code).toMatch(/^KEYS_SHARE_/);
+  });
+
+  it('keeps its shares for twins at which it waits too (I12)', () => {
+    const replica = {
+      ...emptyReplica().replica,
+      tryBackup: () => ({ code: 'SEED_UNCONFIRMED' }),
+      mayTryShares: (peer: string) => peer === 'twin',
+    };
+    const restore = new PendingRestore(replica as unknown as Replica, peers, true);
+    const backup = backupLog(readBackup(selfSigned(), nodeCrypto), self);
+    const submission = { share: new Secret(own().share), floor: undefined, acceptMissing: [] };
+    restore.offer(backup, 0);
+    restore.submitShare(submission);
+    const twin = { self: { incarnation: 'twin' }, held: [backup.claim.held] };
+    const ask = (change = {}) =>
+      restore.answer({ ...twin, ...change } as unknown as RecoveryNotice)?.shares;
+    expect(ask({ self: { incarnation: 'other' } })).toBeUndefined();
+    expect(ask({ held: [{ incarnation: self }] })).toBeUndefined();
+    expect(ask({ boundTo: 'other' })).toBeUndefined();
+    replica.mayRestore = () => false;
+    expect(ask()).toBeUndefined();
+    replica.mayRestore = () => true;
+    expect(ask()).toHaveLength(1);
+    restore.submitShare({ ...submission, noForwarding: true });
+    expect(ask()).toBeUndefined();
+    Object.assign(replica, { isEmpty: false, mayRestore: () => false });
+    expect(restore.isWaiting).toBe(false);
+    replica.mayRestore = () => true;
+    expect(restore.isWaiting).toBe(false);
   });
 
   it('names the memory limit that it needs (I10)', async () => {
