@@ -72,7 +72,8 @@ it('ends a slow download, and not the idlest, for a caller with several addresse
 });
 
 it('sends the receipt only with the last chunk', async () => {
-  const parts = await Array.fromAsync(downloads().rounds.read('described', 'a'));
+  const parts: object[] = [];
+  for await (const part of downloads().rounds.read('described', 'a')) parts.push(part);
   expect(parts.map((part) => 'receipt' in part)).toEqual([false, true]);
 });
 
