@@ -175,3 +175,25 @@ it('reports a deleted key, which one change restores with its chain', NEEDS_CA, 
   await must('approve', `--proposal=${String(proposal)}`, `--from-file=${both}`, bob);
   expect(await finding()).toBe('ok');
 });
+
+it('discards a stored key only if every approver says so (I16)', NEEDS_CA, async () => {
+  const both = fileWith(read(key) + read(ca.issue(csr)));
+  const replace = [
+    'certificate',
+    'set',
+    'shop/other',
+    `--chain=${both}`,
+    `--key=${both}`,
+    '--propose',
+  ];
+  expect((await witan(...replace, alice)).stdout).toContain('CLI_CERTIFICATE_KEY_EXISTS');
+  const { proposal } = await must(...replace, '--replace-key', alice);
+  const approved = await witan(
+    'approve',
+    `--proposal=${String(proposal)}`,
+    `--from-file=${both}`,
+    bob,
+  );
+  expect(approved.stdout).toContain('CLI_CERTIFICATE_KEY_EXISTS');
+  expect(await must(...replace, '--replace-key', bob)).toMatchObject({ inEffect: true });
+});

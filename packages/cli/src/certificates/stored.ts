@@ -15,6 +15,7 @@ export const PUBLIC_SALT: Uint8Array = new Uint8Array(SECRET_SALT_BYTES);
 export interface ChainOptions {
   readonly dropName?: readonly string[];
   readonly allowOlder?: boolean;
+  readonly replaceKey?: boolean;
 }
 
 /** `NAMESPACE/NAME`, if the secret is named like a key or a chain. */
@@ -44,7 +45,7 @@ export function checkReplacement(
   stored: PublicCertificate,
   [leaf]: Chain,
   key: KeyObject | undefined,
-  { dropName = [], allowOlder = false }: ChainOptions,
+  { dropName = [], allowOlder = false, replaceKey = false }: ChainOptions,
 ): void {
   const expected = key === undefined ? stored.keyFingerprint : keyFingerprintOf(key);
   const found = keyFingerprintOf(leaf.publicKey);
@@ -52,6 +53,7 @@ export function checkReplacement(
     throw unusable('--key, or a key from witan certificate request', 'no key under this name');
   if (found !== expected)
     throw unusable(`a certificate for the key ${expected}`, `the key ${found}`);
+  if (!replaceKey) refuseOtherKey(stored, leaf.publicKey);
   if (stored.leaf === undefined) return;
   const current = new X509Certificate(stored.leaf);
   const kept = [...namesOf(leaf), ...dropName];
@@ -67,8 +69,17 @@ export function checkReplacement(
     throw regresses(`it is from ${leaf.validFrom}, before ${current.validFrom}`, '--allow-older');
 }
 
+/** The stored key may have no other copy (I16). @throws CliError CLI_CERTIFICATE_KEY_EXISTS */
+export function refuseOtherKey({ keyFingerprint }: PublicCertificate, key: KeyObject): void {
+  if (keyFingerprint === undefined || keyFingerprint === keyFingerprintOf(key)) return;
+  const nextStep = 'choose a new name, or run witan certificate set with --replace-key';
+  throw new CliError('CLI_CERTIFICATE_KEY_EXISTS', { fields: { nextStep } });
+}
+
 function regresses(found: string, option: string): CliError {
-  return new CliError('CLI_CERTIFICATE_REGRESSES', { fields: { found, option } });
+  return new CliError('CLI_CERTIFICATE_REGRESSES', {
+    fields: { found, option: `witan certificate set ${option}` },
+  });
 }
 
 /** `witan secret set` checks nothing, and would break a served pair. @throws CliError CLI_USAGE */

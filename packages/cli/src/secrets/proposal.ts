@@ -7,10 +7,17 @@ import {
   type SecretContent,
 } from '@witan/manifest';
 import { describeLeaf, parseChain, parseKey } from '../certificates/pem.ts';
-import { certificateOf, PUBLIC_SALT, valuesOf } from '../certificates/stored.ts';
-import type { CommandContext } from '../context.ts';
+import {
+  certificateOf,
+  checkReplacement,
+  PUBLIC_SALT,
+  refuseOtherKey,
+  valuesOf,
+} from '../certificates/stored.ts';
+import type { ClusterOptions, CommandContext } from '../context.ts';
 import { CliError, missingOption } from '../errors.ts';
 import { readText } from '../files.ts';
+import { withVerified } from '../trust/trust.ts';
 import { readSalt, readValues, type ValueOptions, type Values } from './values.ts';
 
 /** Whether a change sets exactly the secrets that have these values. */
@@ -47,15 +54,16 @@ export async function contentOfProposal(
 
 /** Only the proposals of `witan certificate` have no salt file. */
 async function readCertificate(
-  { printer }: CommandContext,
+  context: CommandContext,
   names: readonly string[],
-  { fromFile }: ValueOptions,
+  options: ValueOptions & ClusterOptions,
 ): Promise<Values> {
   const [name, ...others] = new Set(names.map(certificateOf));
   if (name === undefined || others.length > 0) {
     const expected = "the proposer's salt file, and your copy of the value: --from-file or --file";
     throw missingOption({ option: '--salt-file', expected });
   }
+  const { fromFile } = options;
   if (fromFile === undefined) {
     const expected =
       'the proposed key or chain; for a proposal of witan secret set, also --salt-file';
@@ -64,6 +72,12 @@ async function readCertificate(
   const text = await readText(fromFile, 'key or certificate chain');
   const [hasKey, hasChain] = certificateSecrets(name).map((one) => names.includes(one));
   const chain = hasChain ? parseChain(text) : undefined;
-  if (chain !== undefined) printer.note(`  certificate ${describeLeaf(chain[0])}\n`);
-  return valuesOf(name, hasKey ? parseKey(text) : undefined, chain);
+  if (chain !== undefined) context.printer.note(`  certificate ${describeLeaf(chain[0])}\n`);
+  const key = hasKey ? parseKey(text) : undefined;
+  const stored = await withVerified(context, options, (client) =>
+    client.getPublicCertificate(name),
+  );
+  if (chain !== undefined) checkReplacement(stored, chain, key, {});
+  else if (key !== undefined) refuseOtherKey(stored, key);
+  return valuesOf(name, key, chain);
 }

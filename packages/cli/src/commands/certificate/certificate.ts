@@ -2,7 +2,7 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { domainToASCII } from 'node:url';
-import { prepareSecrets } from '@witan/client';
+import { ClientError, prepareSecrets } from '@witan/client';
 import { certificateRequestPem } from '@witan/keys';
 import { certificateSecrets, isDnsName, isHeldName } from '@witan/manifest';
 import { secretsChange } from '../../approvals/change.ts';
@@ -66,7 +66,9 @@ export async function certificateRequest(
     try {
       await store(context, options, found, valuesOf(name, key));
     } catch (error) {
-      if (!existed) await rm(out, { force: true });
+      // After a lost response, the key may be stored.
+      const mayBeStored = error instanceof ClientError && error.code !== 'CLIENT_CONFLICT';
+      if (!existed && !mayBeStored) await rm(out, { force: true });
       throw error;
     }
   });

@@ -33,7 +33,8 @@ export const CERTIFICATE_COMMANDS: readonly Definition[] = [
     description: 'import or renew a certificate chain',
     flags: {
       '--chain <file>': required('the certificate, followed by its issuers, in PEM'),
-      '--key <file>': 'private key to import in the same change, in place of the stored one',
+      '--key <file>': 'private key to import in the same change',
+      '--replace-key': 'discard a stored key that differs from --key',
       '--drop-name <domain>': repeatable('name of the current certificate that may be missing'),
       '--allow-older': 'accept a certificate that was issued before the current one',
       ...APPROVAL,
