@@ -11,7 +11,7 @@ export { MANIFESTS_KEPT_BYTES_MAX, MANIFESTS_KEPT_MAX, PRUNING_SINCE } from '@wi
 export const REQUEST_KEY_BYTES: number = 16;
 /** Number of request keys whose results are stored. The oldest by log index is evicted first. */
 export const REQUESTS_MAX: number = 65_536;
-/** Number of recorded removals of each kind. The oldest is evicted first. */
+/** Number of recorded removals of each kind. */
 export const REMOVALS_KEPT_MAX: number = 16_384;
 /** Number of manifests that are also stored because they changed who may approve updates. */
 export const OWNER_CHANGES_MAX: number = 256;

@@ -1,11 +1,12 @@
 /** Deploy keys against a running cluster with three owners (docs/security/deploy-keys.md). */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { sign } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileFloorStore, type Client } from '@witan/client';
 import { utf8 } from '@witan/core';
 import { clientOf, type CommandResult } from '@witan/devcluster';
-import { DEPLOYERS_SCOPE } from '@witan/manifest';
+import { DEPLOYERS_SCOPE, jsonOf } from '@witan/manifest';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { trustByOwnKey } from '../../../packages/cli/src/workspace/first-contact.ts';
 import type { CommandContext } from '../../../packages/cli/src/context.ts';
@@ -57,6 +58,7 @@ it('lets a key release its application and set its secret, and nothing else', as
   const value = ['--from-file', teams.write('value', {})];
   await succeeds(teams.run('shop', 'set', '--manifest', teams.release('shop'), '--dry-run'));
   await succeeds(teams.run('shop', 'set', '--manifest', teams.release('shop')));
+  await succeeds(teams.run('shop', 'set', '--manifest', teams.path('shop.json')));
   await succeeds(teams.run('shop', 'secret', 'set', 'shop-token', ...value));
   // New pods measure this checkpoint.
   const [pinned] = await fileFloorStore(join(test.directory, 'config')).list();
@@ -118,6 +120,47 @@ it('lets an owner who has only signed a scope make first contact (I12)', async (
   expect(await trustByOwnKey(context, options, manifest.coordinators, [carol])).toBe(clusterId);
 });
 
+it('attaches offline signatures although another team has released meanwhile', async () => {
+  const file = teams.release('blog', { dnsNames: ['blog.example'] });
+  const [prepared, signature] = [teams.path('prepared'), teams.path('signature')];
+  const approve = ['approve', '--manifest', file, '--prepare', prepared, ...test.current.options];
+  await succeeds(runWitan(...approve, '--owner', 'blog/blog'));
+  const key = readFileSync(teams.path('blog.key.pem'));
+  writeFileSync(signature, sign('sha256', readFileSync(prepared), key));
+  await client.setManifest(await teams.request(client, 'shop'));
+  const before = (await settled()).manifest.workloads;
+  await succeeds(runWitan(...approve, '--attach', signature));
+  const after = (await settled()).manifest.workloads;
+  expect(after.get('blog')).not.toEqual(before.get('blog'));
+  expect(after.get('shop')).toEqual(before.get('shop'));
+});
+
+it('follows the owners from a release to a new Coordinator build (I12)', async () => {
+  const { manifest } = await settled();
+  const release = (await client.getHistory()).history.transitions.at(-1) ?? assert.fail();
+  const document = jsonOf(manifest.bytes);
+  const builds = document['coordinators'] as readonly object[];
+  const coordinators = [...builds, { ...builds[0], measurement: ['ab'.repeat(48)] }];
+  const set = ['set', '--manifest', teams.write('upgrade.json', { ...document, coordinators })];
+  await succeeds(teams.run('alice', ...set, '--owner-key', teams.path('bob.key.pem')));
+  await client.setManifest(await teams.request(client, 'shop'));
+  expect((await settled()).scopes.anchor.generation).toBe(release.generation + 1);
+  const approved = await client.getApprovedSuccessor(release, manifest);
+  expect(approved.coordinators).toHaveLength(coordinators.length);
+});
+
+it('withdraws and joins an approval of the whole manifest by its file', async () => {
+  const approve = ['approve', '--manifest', teams.release('shop')];
+  const { transitionHash, mark } = await settled();
+  await succeeds(teams.run('alice', ...approve, '--previous', transitionHash));
+  await succeeds(teams.run('alice', ...approve, '--revoke'));
+  expect((await client.getPending()).changes).toEqual([]);
+  expect((await teams.run('bob', ...approve, '--revoke')).stderr).toContain('withdraw each');
+  await succeeds(teams.run('bob', ...approve, '--previous', transitionHash));
+  await succeeds(teams.run('carol', ...approve));
+  expect((await settled()).mark.generation).toBe(mark.generation + 1);
+});
+
 it('lets two of three owners remove a deployer that submits in a loop', async () => {
   const removal = await teams.request(client, DEPLOYERS_SCOPE, 'alice', ({ deployers }) => ({
     deployers: { blog: deployers?.['blog'] },
@@ -133,4 +176,15 @@ it('lets two of three owners remove a deployer that submits in a loop', async ()
   expect(JSON.stringify(await loop)).toMatch(/CONFLICT|APPROVAL_UNKNOWN_OWNER/);
   await expect(release()).rejects.toMatchObject({ code: 'CLIENT_REQUEST_REFUSED' });
   await succeeds(runWitan('verify', ...test.current.options));
+});
+
+it('removes an application with its deployers, who wait for that proposal', async () => {
+  const release = await teams.request(client, 'blog', 'blog', () => ({}));
+  const remove = ['application', 'remove', 'blog', '--propose'];
+  expect((await teams.run('alice', ...remove)).code).toBe(6);
+  const held: unknown = await client.setManifest(release).catch((error: unknown) => error);
+  expect(JSON.stringify(held)).toContain('DEPLOYERS_ON_HOLD');
+  await succeeds(teams.run('bob', ...remove));
+  const { deployers, workloads } = (await settled()).manifest;
+  expect([deployers.has('blog'), workloads.has('blog')]).toEqual([false, false]);
 });

@@ -11,6 +11,7 @@ import { nodeCrypto } from '@witan/keys';
 import {
   MANIFEST_BYTES_MAX,
   manifestDigest,
+  scopeOf,
   TRANSITIONS_KEPT,
   type ValidatedManifest,
   type Transition,
@@ -33,6 +34,8 @@ export interface ManifestHistory {
    * @returns undefined if neither the cluster nor this machine has it
    */
   readonly read: (generation: number) => Promise<ManifestBytes | undefined>;
+  /** False if the generation is known to be signed for another scope. */
+  readonly mayChange: (generation: number, application: string) => boolean;
 }
 
 /** A manifest and its place in the history. */
@@ -70,6 +73,10 @@ export async function openHistory(
       return history.hashes;
     },
     read,
+    mayChange(generation, application) {
+      const transition = history.transitions.findLast((one) => one.generation === generation);
+      return ((transition && scopeOf(transition)) ?? application) === application;
+    },
   };
 }
 
@@ -125,12 +132,13 @@ export async function* manifestsBefore(
  * @returns also the oldest generation whose manifest is available; earlier ones are unknown
  */
 export async function generationsOf(
-  { hashes, read }: ManifestHistory,
+  { hashes, read, mayChange }: ManifestHistory,
   application: string,
 ): Promise<{ readonly changed: ReadonlySet<number>; readonly oldest: number }> {
   const changed = new Set<number>();
   let later: Part | undefined;
   for (let generation = hashes.length; generation >= 0; generation -= 1) {
+    if (!mayChange(generation + 1, application)) continue;
     const manifest = await read(generation);
     if (manifest === undefined && generation > 0) return { changed, oldest: generation + 1 };
     const part = manifest === undefined ? NO_PART : partOf(manifest, application);

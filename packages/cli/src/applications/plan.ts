@@ -207,10 +207,22 @@ async function refuseReverting(
   }
   // The recorded states do not cover updates that changed only the mesh section.
   const history = await openHistory(context, options, client);
-  for await (const earlier of bytesBefore(history, deployment.mark.generation)) {
+  let oldest: number = deployment.mark.generation;
+  for await (const earlier of bytesBefore(history, oldest)) {
     const application = changed.find((name) => isAsIn(earlier.manifest, name));
     if (application !== undefined) throw stale(application, earlier.generation);
+    oldest = earlier.generation;
   }
+  // Any deployer can push those manifests out of the history (I17).
+  const { manifest: active, transitionHash: latestTransition } = deployment;
+  const application = changed.find((name) => states.has(applicationState(active, name)));
+  if (oldest === 1 || active.deployers.size === 0 || application === undefined) return;
+  const message =
+    "the manifest may undo a change of an application's mesh rules, and the history no longer " +
+    'shows that; compare it with the output of witan manifest, and insist with --previous';
+  throw new CliError('CLI_TRANSITION_STALE', message, {
+    fields: { application, latestTransition },
+  });
 }
 
 /** Secrets and volumes outlive a workload, and go to the next one that has its name. */

@@ -210,7 +210,7 @@ const COORDINATOR_ERRORS = {
     'the slot changes have reached the limit of earlier releases; upgrade all Coordinators',
   TRANSIT_KEYS_FULL: 'the cluster has too many transit keys; delete unused ones with witan purge',
   WITHDRAWALS_FULL:
-    'the owner has withdrawn too many approvals under this manifest; update the manifest, which invalidates all pending approvals',
+    'the owner has withdrawn too many approvals under this manifest; update the manifest with --previous, which invalidates all pending approvals',
 } as const;
 
 /** Codes that the Coordinator's own packages define, as they concern a caller. */

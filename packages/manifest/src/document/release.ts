@@ -19,9 +19,19 @@ export function ownerOnlyFields(
   const before = jsonOf(active.bytes);
   const after = jsonOf(next.bytes);
   const allowed = new Set<string>();
+  // A pod that names no workload is refused if it matches two. The digests of other deployers are
+  // not reserved, or one team could block another's rollback by listing its digest first.
+  const reserved = new Set(
+    [...active.workloads.values()]
+      .filter((one) => one.application !== application)
+      .filter((one) => !active.deployers.has(one.application ?? ''))
+      .flatMap(digestsIn),
+  );
   for (const now of next.workloads.values()) {
     const then = active.workloads.get(now.name);
-    if (then?.application === application && platformsOf(then) === platformsOf(now))
+    if (then?.application !== application || platformsOf(then) !== platformsOf(now)) continue;
+    const listed = new Set(digestsIn(then));
+    if (digestsIn(now).every((one) => listed.has(one) || !reserved.has(one)))
       allowed.add(keyPath(keyPath('workloads', now.name), 'referenceValues'));
   }
   if (keepsApproved(active.applications.get(application), next.applications.get(application)))
@@ -45,6 +55,14 @@ export function changedFields(
   const [old, now] = [before, after].map((one) => new Map(Object.entries(membersOf(one))));
   return Object.keys({ ...before, ...after }).flatMap((key) =>
     changedFields(old?.get(key), now?.get(key), ignored, keyPath(path, key)),
+  );
+}
+
+function digestsIn({ referenceTexts }: Workload): readonly string[] {
+  return referenceTexts.flatMap((text) =>
+    Object.entries(JSON.parse(text) as object)
+      .filter(([name]) => INITDATA_FIELDS.includes(name))
+      .map(([, digest]) => String(digest).slice(0, 64).toLowerCase()),
   );
 }
 

@@ -35,7 +35,7 @@ export type RemovalKind = (typeof REMOVAL_KINDS)[number];
 export interface Removal {
   /** The first generation without the item. */
   readonly generation: number;
-  /** The application that a workload belonged to. */
+  /** The application that a workload belonged to, or whose deployers have left a state. */
   readonly application: string | undefined;
 }
 
@@ -95,7 +95,8 @@ export function* removalsBy(
     const [from = [], to = []] = [before.get(name), after.get(name)];
     const isSame = (one: Workload, at: number): boolean =>
       one.name === to[at]?.name && one.text === to[at].text;
-    if (from.length === to.length && from.every(isSame)) continue;
+    const [had, has] = [active, next].map((one) => one.applications.get(name ?? '')?.revisions);
+    if (from.length === to.length && from.every(isSame) && had?.join() === has?.join()) continue;
     if (name !== undefined) {
       if (from.length > 0) yield { kind: 'application', id: applicationState(active, name, from) };
       yield { kind: 'application', id: applicationState(next, name, to), hasReturned: true };

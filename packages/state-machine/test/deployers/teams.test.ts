@@ -11,9 +11,11 @@ import { expect, it } from 'vitest';
 import {
   DEPLOYER_BURST,
   DEPLOYER_INTERVAL_MS,
+  REMOVALS,
   retainedManifest,
   StateMachine,
 } from '../../src/index.ts';
+import { RemovalTable } from '../../src/state/tables/removal-table.ts';
 import { CLOCK_MS, withdrawal } from '../../testing/approvals.ts';
 import { revisionOf } from '../../testing/revisions.ts';
 import { setSecrets } from '../../testing/secrets.ts';
@@ -190,3 +192,27 @@ it('gives each application a share of the size limits, and each key one proposal
   for (const name of ['a', 'b', 'c']) expect(approve(state, named(name))).toBe('approval-recorded');
   expect(state.proposals).toHaveLength(1);
 }, 120_000);
+
+it('reserves the digests of workloads without deployers', () => {
+  const state = teamState(edited(FULL, { 'deployers/blog': undefined, ...pods('blog', 'bb') }));
+  const results = ['bb', 'BB', 'cc'].map((digest) => release(state, digest));
+  expect(results).toEqual(['DEPLOYER_NOT_ALLOWED', 'DEPLOYER_NOT_ALLOWED', SET]);
+});
+
+it('records who has left a state, also if only the revisions change (I15)', () => {
+  const state = teamState();
+  submit(state, signed(state, 'shop', BOTH, pods('shop')));
+  submit(state, withRevision(state, revisionOf('shop', { secrets: SECRETS })));
+  const records = restored(state).sections.table(REMOVALS).of('application')?.entries ?? [];
+  expect([...records.values()].map((one) => one.application)).toEqual([undefined, 'shop']);
+});
+
+it('evicts the records of a busy deployer before those of others (I17)', () => {
+  const table = new RemovalTable(6);
+  const signers = [undefined, 'blog', ...Array.from({ length: 10 }, () => 'shop'), undefined];
+  for (const [at, signer] of signers.entries())
+    table.record(at + 1, [{ kind: 'application', id: `${at}` }], nodeCrypto, signer);
+  const { entries, unknownUpTo } = table.of('application') ?? expect.fail();
+  expect([...entries.values()].map((one) => one.generation)).toEqual([1, 2, 10, 11, 12, 13]);
+  expect(unknownUpTo).toBe(9);
+});

@@ -103,7 +103,7 @@ async function give(
   const change =
     plan === undefined
       ? await pendingChange(context, options, client, deployment)
-      : changeOfFile(options, deployment, plan.manifest);
+      : await changeOfFile(options, client, deployment, plan.manifest);
   if (change.action.kind === 'manifest') {
     const { digest } = change.action.manifest;
     if (digest === active.digest) {
@@ -120,17 +120,26 @@ async function give(
   );
 }
 
-/** With --previous, owners sign that transition and the whole manifest. */
-function changeOfFile(
-  { previous }: ApproveOptions,
+/**
+ * With --previous, owners sign that transition and the whole manifest. The two forms have different
+ * IDs, so a withdrawal or a further approval takes the one that is pending.
+ */
+async function changeOfFile(
+  { previous, revoke = false }: ApproveOptions,
+  client: Client,
   deployment: SettledDeployment,
   manifest: Manifest,
-): Change {
-  return updateChange(
-    deployment,
-    manifest,
-    previous === undefined ? undefined : { scope: undefined },
-  );
+): Promise<Change> {
+  const whole = updateChange(deployment, manifest, { scope: undefined });
+  const usual = updateChange(deployment, manifest);
+  if (usual.proposal === whole.proposal || (previous !== undefined && !revoke)) return whole;
+  const ids = new Set((await client.getPending()).changes.map(({ id }) => id));
+  const pending = [usual, whole].filter(({ proposal }) => ids.has(proposal));
+  if (!revoke || pending.length === 1) return pending[0] ?? usual;
+  const message =
+    'the manifest may be approved in one scope or as a whole; withdraw each with --proposal ID';
+  const fields = { scoped: usual.proposal, whole: whole.proposal };
+  throw new CliError('CLI_USAGE', message, { fields });
 }
 
 /** Rerunning the command must not propose the same change again. */
@@ -274,7 +283,7 @@ async function withdraw(
   const proposal =
     manifest === undefined
       ? sha256Hex(options.proposal ?? '')
-      : changeOfFile(options, deployment, manifest).proposal;
+      : (await changeOfFile(options, client, deployment, manifest)).proposal;
   const content = revocationBytes({ ...place, proposal });
   const summary =
     `Withdrawal of approvals in a Witan cluster.\n  cluster     ${clusterId}\n` +

@@ -156,6 +156,7 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
     const endsGrants = changesOwners(context.view.manifest, next.manifest);
     const scope = scopeOf(command);
     const scopes = scope === undefined ? undefined : scopesAfter(context.view, scope, next.head);
+    const deployer = deployerFor(context.view, action, command);
     const effect: Effect<ManifestSet> = {
       result: { kind: 'manifest-set', generation, transitionHash: next.head },
       apply(state) {
@@ -165,7 +166,7 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
         if (state.versions.inUse >= PRUNING_SINCE) {
           const { crypto } = context;
           const removals = removalsBy(ledger.manifest ?? next.manifest, next.manifest, crypto);
-          sections.table(REMOVALS).record(generation, [...removals], crypto);
+          sections.table(REMOVALS).record(generation, [...removals], crypto, deployer?.application);
         }
         updateCertificates(state, context.view, next, (one) => ledger.append(one));
         if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
@@ -179,7 +180,7 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
       },
       audit: () => ({ timeMs, events: eventsOf(next) }),
     };
-    return metered(effect, deployerFor(context.view, action, command), context.view, timeMs);
+    return metered(effect, deployer, context.view, timeMs);
   },
 };
 

@@ -55,7 +55,13 @@ export class RemovalTable {
     return this.#kinds.get(kind);
   }
 
-  record(generation: number, changes: readonly RemovalChange[], crypto: Crypto): void {
+  /** @param deployed the application whose deployers have signed the update */
+  record(
+    generation: number,
+    changes: readonly RemovalChange[],
+    crypto: Crypto,
+    deployed?: string,
+  ): void {
     const due = this.isEmpty ? changes : changes.filter((one) => !one.isInitial);
     for (const kind of REMOVAL_KINDS) {
       const removals: Removals = this.#kinds.get(kind) ?? {
@@ -67,12 +73,13 @@ export class RemovalTable {
       for (const { id, hasReturned, application } of due.filter((one) => one.kind === kind)) {
         const key = kind === 'build' ? buildKey(id, generation, crypto) : removalKey(id, crypto);
         entries.delete(key);
-        if (!hasReturned) entries.set(key, { key, generation, application });
+        if (!hasReturned)
+          entries.set(key, { key, generation, application: application ?? deployed });
       }
       if (entries.size <= this.#entriesMax) continue;
-      for (const oldest of entries.values()) {
+      for (const oldest of evictionOrder(kind, [...entries.values()])) {
         entries.delete(oldest.key);
-        removals.unknownUpTo = oldest.generation;
+        removals.unknownUpTo = Math.max(removals.unknownUpTo, oldest.generation);
         if (entries.size === this.#entriesMax) break;
       }
     }
@@ -96,6 +103,17 @@ export class RemovalTable {
     }
     return table;
   }
+}
+
+/** If deployers hold over half of the records, the busiest application loses its own (I17). */
+function evictionOrder(kind: string, entries: readonly Entry[]): readonly Entry[] {
+  const deployed = entries.filter((one) => kind === 'application' && one.application !== undefined);
+  const excess = deployed.length - Math.floor(entries.length / 2);
+  if (excess <= 0) return entries;
+  const groups = [...Map.groupBy(deployed, (one) => one.application).values()];
+  const ranked = groups.flatMap((own) => own.map((one, at) => ({ one, newer: own.length - at })));
+  const first = ranked.toSorted((left, right) => right.newer - left.newer).slice(0, excess);
+  return [...first.map(({ one }) => one), ...entries];
 }
 
 export const REMOVALS: TableSection<RemovalTable> = { tag: 25, table: RemovalTable };

@@ -1,0 +1,127 @@
+/** The Coordinator's and the CLI's checks, on states that a live cluster takes long to reach. */
+import type { SettledDeployment } from '@witan/client';
+import { generation } from '@witan/core';
+import { TRANSITIONS_MAX, TRANSITIONS_RESERVE } from '@witan/manifest';
+import { parse, type TestKey } from '@witan/manifest/testing';
+import { expect, it } from 'vitest';
+import { generationsOf, openHistory } from '../../../packages/cli/src/applications/history.ts';
+import { planFile, type Target } from '../../../packages/cli/src/applications/plan.ts';
+import { previousGeneration } from '../../../packages/cli/src/approvals/application-update.ts';
+import { LeaderCommands } from '../../../packages/coordinator/src/commands/leader-commands.ts';
+import { senderOf } from '../../../packages/coordinator/src/services/owner/manifest-senders.ts';
+import * as teams from '../../../packages/state-machine/test/deployers/support.ts';
+import { BOTH } from '../../../packages/state-machine/test/revisions/support.ts';
+import { CLOCK_MS } from '../../../packages/state-machine/testing/approvals.ts';
+import {
+  key,
+  nodeCrypto as crypto,
+  type State,
+} from '../../../packages/state-machine/testing/support.ts';
+
+const { pods, release, shop, signed, submit, teamState } = teams;
+
+function requestOf(state: State, by: readonly TestKey[]) {
+  const request = signed(state, 'shop', by, pods('shop'));
+  return { ...request, requestKey: key(77), previousTransition: state.head };
+}
+
+/** @param available the generations whose manifests are not pruned */
+function targetOf(state: State, available: readonly number[]): Target<SettledDeployment> {
+  const transitions = state.transitions.map((one) => one.transition);
+  const client = {
+    getHistory: () => ({ history: { transitions, hashes: transitions.map(() => '') } }),
+    getRemovals: () => ({ found: new Map(), unknownUpTo: 0 }),
+    getManifests: ({ from }: { from: number }) =>
+      available.includes(from)
+        ? [parse(state.manifestBytes(generation(from)) ?? expect.fail())]
+        : [],
+  };
+  const deployment = {
+    kind: 'settled',
+    manifest: state.manifest,
+    mark: state.floor(),
+    transitionHash: state.head,
+  };
+  const options = { configDir: import.meta.dirname };
+  return { context: { env: {} }, options, client, deployment } as never;
+}
+
+it('holds only deployers back while a recovery is unconfirmed (I12)', async () => {
+  const machine = teamState();
+  const clock = { now: () => CLOCK_MS };
+  const commands = new LeaderCommands({ crypto, clock, parseManifest: parse } as never);
+  const isHeld = async (by: TestKey, isUnconfirmed: boolean): Promise<boolean> => {
+    const { manifest, approvals } = signed(machine, 'blog', [by], pods('blog'));
+    const prepared = await commands.prepare(
+      { isUnconfirmed, state: { machine }, versions: { require: () => undefined } } as never,
+      {
+        kind: 'approve',
+        requestKey: key(77),
+        previousTransition: machine.head,
+        action: { kind: 'manifest', manifest },
+        approval: approvals[0] ?? expect.fail(),
+      },
+    );
+    return (
+      prepared.kind === 'answer' &&
+      'code' in prepared.result &&
+      prepared.result.code === 'DEPLOYERS_ON_HOLD'
+    );
+  };
+  expect(await isHeld(teams.blog, true)).toBe(true);
+  expect(await isHeld(teams.blog, false)).toBe(false);
+  for (const owner of BOTH) expect(await isHeld(owner, true)).toBe(false);
+});
+
+it('reserves the last generations that released pods accept for the owners (I14)', async () => {
+  const state = teamState();
+  const send = (at: number, by: readonly TestKey[], oldPods: readonly string[]) => {
+    const { manifest, clusterId, epoch, scopes } = state;
+    const machine = {
+      manifest,
+      clusterId,
+      epoch,
+      scopes,
+      generation: at,
+      resultOf: () => undefined,
+    };
+    const cluster = {
+      state: { machine },
+      engine: { readBarrier: () => undefined },
+      members: () => [],
+    };
+    const context = {
+      crypto,
+      replica: { cluster },
+      signing: { confirmed: () => undefined },
+      oldPods: { below: () => oldPods },
+    };
+    return senderOf(context as never, requestOf(state, by));
+  };
+  const first = TRANSITIONS_MAX - TRANSITIONS_RESERVE;
+  for (const at of [first, TRANSITIONS_MAX])
+    await expect(send(at, [shop], ['blog'])).rejects.toMatchObject({ code: 'DEPLOYERS_ON_HOLD' });
+  await send(first - 1, [shop], ['blog']);
+  await send(first, [shop], []);
+  await send(first, BOTH, ['blog']);
+});
+
+it("finds an application's previous pods behind another team's pruned releases (I17)", async () => {
+  const state = teamState();
+  submit(state, signed(state, 'blog', BOTH, pods('blog')));
+  for (const digest of ['b', 'c']) release(state, digest);
+  const { context, options, client, deployment } = targetOf(state, [1, 4]);
+  const history = await openHistory(context, options, client);
+  expect(await previousGeneration(history, deployment, 'blog')).toBe(1);
+  expect([...(await generationsOf(history, 'blog')).changed]).toEqual([2, 1]);
+});
+
+it('refuses a copy with earlier mesh rules after a deployer has pushed them out (I15)', async () => {
+  const state = teamState();
+  const manifest = state.manifest ?? expect.fail();
+  submit(state, signed(state, 'blog', BOTH, { 'mesh/workloads/blog/calls': undefined }));
+  for (const digest of ['b', 'a']) release(state, digest);
+  await expect(
+    planFile(targetOf(state, [3, 4]), { manifest, application: undefined }, ''),
+  ).rejects.toMatchObject({ code: 'CLI_TRANSITION_STALE', fields: { application: 'blog' } });
+});
