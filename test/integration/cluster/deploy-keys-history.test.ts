@@ -1,8 +1,9 @@
 /** The Coordinator's and the CLI's checks, on states that a live cluster takes long to reach. */
 import type { SettledDeployment } from '@witan/client';
+import { makeHardware, WORKLOAD } from '@witan/client/testing';
 import { generation } from '@witan/core';
 import { TRANSITIONS_MAX, TRANSITIONS_RESERVE } from '@witan/manifest';
-import { parse, type TestKey } from '@witan/manifest/testing';
+import { edited, parse, type TestKey } from '@witan/manifest/testing';
 import { expect, it } from 'vitest';
 import { generationsOf, openHistory } from '../../../packages/cli/src/applications/history.ts';
 import { planFile, type Target } from '../../../packages/cli/src/applications/plan.ts';
@@ -107,8 +108,9 @@ it('reserves the last generations that released pods accept for the owners (I14)
 });
 
 it("finds an application's previous pods behind another team's pruned releases (I17)", async () => {
-  const state = teamState();
-  submit(state, signed(state, 'blog', BOTH, pods('blog')));
+  const values = [makeHardware().referenceValues(WORKLOAD)];
+  const state = teamState(edited(teams.FULL, { 'workloads/blog/referenceValues': values }));
+  submit(state, signed(state, 'blog', BOTH, pods('blog', 'e7'.repeat(32))));
   for (const digest of ['b', 'c']) release(state, digest);
   const { context, options, client, deployment } = targetOf(state, [1, 4]);
   const history = await openHistory(context, options, client);

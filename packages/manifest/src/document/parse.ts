@@ -112,11 +112,8 @@ export function* parseManifestSlices(
   options: ParseOptions,
 ): Slices<ValidatedManifest> {
   if (bytes.byteLength > limits.MANIFEST_BYTES_MAX) {
-    throw new ManifestError('MANIFEST_TOO_LARGE', {
-      path: ROOT_PATH,
-      expected: limits.MANIFEST_BYTES_MAX,
-      found: bytes.byteLength,
-    });
+    const sizes = { expected: limits.MANIFEST_BYTES_MAX, found: bytes.byteLength };
+    throw new ManifestError('MANIFEST_TOO_LARGE', { path: ROOT_PATH, ...sizes });
   }
   const { parseReferenceValues, crypto } = options;
   // Copy the input, which could otherwise change while the parser yields.
