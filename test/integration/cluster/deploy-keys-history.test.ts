@@ -1,13 +1,14 @@
 /** The Coordinator's and the CLI's checks, on states that a live cluster takes long to reach. */
 import type { SettledDeployment } from '@witan/client';
-import { makeHardware, WORKLOAD } from '@witan/client/testing';
+import { COORDINATOR, makeHardware, WORKLOAD } from '@witan/client/testing';
 import { generation } from '@witan/core';
 import { TRANSITIONS_MAX, TRANSITIONS_RESERVE } from '@witan/manifest';
-import { edited, parse, type TestKey } from '@witan/manifest/testing';
+import { bytesOf, draftManifest, parse, type TestKey } from '@witan/manifest/testing';
 import { expect, it } from 'vitest';
 import { generationsOf, openHistory } from '../../../packages/cli/src/applications/history.ts';
 import { planFile, type Target } from '../../../packages/cli/src/applications/plan.ts';
 import { previousGeneration } from '../../../packages/cli/src/approvals/application-update.ts';
+import { parseStored } from '../../../packages/cli/src/manifests/manifest-file.ts';
 import { LeaderCommands } from '../../../packages/coordinator/src/commands/leader-commands.ts';
 import { senderOf } from '../../../packages/coordinator/src/services/owner/manifest-senders.ts';
 import * as teams from '../../../packages/state-machine/test/deployers/support.ts';
@@ -108,14 +109,23 @@ it('reserves the last generations that released pods accept for the owners (I14)
 });
 
 it("finds an application's previous pods behind another team's pruned releases (I17)", async () => {
-  const values = [makeHardware().referenceValues(WORKLOAD)];
-  const state = teamState(edited(teams.FULL, { 'workloads/blog/referenceValues': values }));
-  submit(state, signed(state, 'blog', BOTH, pods('blog', 'e7'.repeat(32))));
+  const state = teamState();
+  submit(state, signed(state, 'blog', BOTH, pods('blog')));
   for (const digest of ['b', 'c']) release(state, digest);
   const { context, options, client, deployment } = targetOf(state, [1, 4]);
   const history = await openHistory(context, options, client);
-  expect(await previousGeneration(history, deployment, 'blog')).toBe(1);
   expect([...(await generationsOf(history, 'blog')).changed]).toEqual([2, 1]);
+  // A rollback parses reference values, which the state machine's fixture only imitates.
+  const hardware = makeHardware();
+  const blogWith = (byte: string) => {
+    const referenceValues = [hardware.referenceValues({ ...WORKLOAD, hostData: byte.repeat(32) })];
+    const coordinators = [hardware.referenceValues(COORDINATOR)];
+    const workloads = { blog: { application: 'blog', referenceValues } };
+    return parseStored(bytesOf({ ...draftManifest(BOTH), coordinators, workloads }));
+  };
+  const read = (at: number) => Promise.resolve(at === 1 ? blogWith('01') : undefined);
+  const active = { ...deployment, manifest: blogWith('02') };
+  expect(await previousGeneration({ ...history, read }, active, 'blog')).toBe(1);
 });
 
 it('refuses a copy with earlier mesh rules after a deployer has pushed them out (I15)', async () => {
