@@ -128,7 +128,7 @@ it("finds an application's previous pods behind another team's pruned releases (
   expect(await previousGeneration({ ...history, read }, active, 'blog')).toBe(1);
 });
 
-it('refuses a copy with earlier mesh rules after a deployer has pushed them out (I15)', async () => {
+it('refuses a copy with earlier mesh rules that a deployer has pushed out (I15)', async () => {
   const state = teamState();
   const manifest = state.manifest ?? expect.fail();
   submit(state, signed(state, 'blog', BOTH, { 'mesh/workloads/blog/calls': undefined }));
