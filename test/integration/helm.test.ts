@@ -321,6 +321,7 @@ describe('witan helm', { ...needed, timeout: 280_000 }, () => {
     for (const text of ['default/blog/password (generated', 'greeting="morning"', '--hold-secrets'])
       expect(shown).toContain(text);
     expect(shown).toMatch(/Recorded Secret default\/blog added: .*data\.password=""/);
+    expect(shown).toMatch(/Recorded CronJob default\/blog added: .*command\.1="morning"/);
     expect(shown).not.toMatch(/blog.*initdata not found/);
     await succeeds(install('third'));
     expect(host.greeting('blog')).toBe('morning');

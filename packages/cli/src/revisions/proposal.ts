@@ -7,10 +7,9 @@ import { contentsOf, partOf } from '../applications/parts.ts';
 import type { Plan } from '../applications/plan.ts';
 import { CliError } from '../errors.ts';
 import type { Reader } from '../approvals/read-values.ts';
-import { describeObjects, describeRevision, describeValues, printable } from './describe.ts';
-import { renderingOf, reviewedIn } from './rendering.ts';
+import { describeRendering, describeRevision, describeValues } from './describe.ts';
 import type { Revision } from './revision.ts';
-import { RENDERING_FILE, Revisions } from './store.ts';
+import { Revisions } from './store.ts';
 
 const UNREAD =
   'Warning: the change has revision records, which set held values. They are shown only to an ' +
@@ -49,34 +48,6 @@ export async function withRecords(reader: Reader, plan: Plan): Promise<Plan> {
     for (const entry of await after.initdata([...earlier, ...shown])) documents.set(...entry);
   }
   return { ...plan, advice, documents };
-}
-
-/** Later upgrades take the answers to `lookup`, and the objects that Helm keeps, from it. */
-async function describeRendering(
-  store: Revisions,
-  before: Revision | undefined,
-  after: Revision,
-): Promise<readonly string[]> {
-  const linesOf = async (revision: Revision | undefined): Promise<readonly string[]> => {
-    const files = await store.files(revision === undefined ? [] : [revision], RENDERING_FILE);
-    return Buffer.from(files.get(RENDERING_FILE) ?? [])
-      .toString()
-      .split('\n');
-  };
-  const [old, lines] = [await linesOf(before), await linesOf(after)];
-  if (!after.files.has(RENDERING_FILE) || isDeepStrictEqual(old, lines)) return [];
-  const objectsOf = async (revision: Revision | undefined) => {
-    const rendering = await renderingOf(store, revision);
-    return rendering ? reviewedIn(rendering, revision?.helm?.namespace ?? '') : [];
-  };
-  const changes = describeObjects(await objectsOf(before), await objectsOf(after));
-  if (store.reader?.context.printer.isVerbose !== true) return changes;
-  const known = new Set(old);
-  return [
-    ...changes,
-    'All recorded objects:',
-    ...lines.map((one) => (known.has(one) ? ' ' : '+') + printable(one)),
-  ];
 }
 
 /** A rollback signs the entries of a record, so signers must have seen them in a manifest. */

@@ -1,5 +1,5 @@
 /** The objects that a revision records of a Helm chart. */
-import type { DeploymentFile } from '@witan/kubernetes';
+import { toYaml, type DeploymentFile } from '@witan/kubernetes';
 import type { Fields } from '../applications/parts.ts';
 import { hasContainers, isKind, objectsIn, type KubeObject } from '../kubernetes/objects.ts';
 import { jsonOf, readJson } from './details.ts';
@@ -53,9 +53,20 @@ export function packRendering({ metadata, files, kept }: RecordedRendering): Uin
   return jsonOf({ metadata, files: files.map(linesOf), kept: kept.map(linesOf) });
 }
 
+/** Without comments and other text that the approvers' view of the objects does not show. */
+export function asShown(rendering: RecordedRendering, namespace: string): RecordedRendering {
+  const rewrite = (file: DeploymentFile): DeploymentFile => ({
+    name: file.name,
+    text: objectsIn([file], namespace)
+      .map((one) => toYaml(one))
+      .join('---\n'),
+  });
+  return { ...rendering, files: rendering.files.map(rewrite), kept: rendering.kept.map(rewrite) };
+}
+
 /**
- * The objects that approvers always see. One owner writes a record, so with several owners an
- * upgrade builds on no other.
+ * The objects that an upgrade builds on if one signer of several has written the record. Its pods
+ * could differ from those in the manifest.
  */
 export function reviewedIn(
   { files, kept }: RecordedRendering,

@@ -5,6 +5,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { partOf } from '../../src/applications/parts.ts';
 import type { Reader } from '../../src/approvals/read-values.ts';
 import type { GenerateResult } from '../../src/commands/generate/generate.ts';
+import { refuseHiddenOptions } from '../../src/commands/helm/hidden-options.ts';
 import { refuseLosses } from '../../src/commands/helm/leave-checks.ts';
 import { migrateLatest, type SignedRecord } from '../../src/commands/helm/migration.ts';
 import type { ReleaseJob } from '../../src/commands/helm/release.ts';
@@ -16,15 +17,23 @@ import { StoredValues } from '../../src/revisions/stored-values.ts';
 import { revisionOfPart } from '../../src/rollout/recorded.ts';
 import { restoreRevision, type RestoreOptions } from '../../src/rollout/rollback.ts';
 import { unprotectedIn } from '../../src/rollout/weakening.ts';
-import { deployment, GenerateFixture } from '../support/generate-fixture.ts';
+import { deployment, GenerateFixture, IMAGE } from '../support/generate-fixture.ts';
 
 const KEY = 'default/db/key';
 const SECRET = '---\napiVersion: v1\nkind: Secret\nmetadata: { name: db }\ndata: { key: "" }\n';
 
 let generated: GenerateResult;
+/** With a Secret and a volume that the host reads and fills. */
+let exposed: GenerateResult;
 beforeAll(async () => {
   const fixture = await GenerateFixture.open();
   generated = await fixture.forRollout(deployment('web') + deployment('db'));
+  const volumes = [{ name: 'extra', configMap: { name: 'absent' } }];
+  const volumeMounts = [{ name: 'extra', mountPath: '/extra' }];
+  exposed = await fixture.forRollout(
+    deployment('web', { volumes, containers: [{ name: 'app', image: IMAGE, volumeMounts }] }) +
+      SECRET.replace('""', btoa('new')),
+  );
   await fixture.desk.close();
 }, 60_000);
 
@@ -109,6 +118,7 @@ it.each<readonly [string, NewRevision['options'], string]>([
   ['current', [], ''],
   ['replayed', [], 'hold-secrets strict'],
   ['replayed', ['--hold-secrets', '--strict'], ''],
+  ['superseded', [], 'hold-secrets strict'],
   ['missing', ['--hold-secrets'], 'strict'],
 ])('follows a %s record of 0.3.0 with %j (I13)', async (state, options, expected) => {
   const { first, job, ...recorded } = shop();
@@ -125,8 +135,29 @@ it.each<readonly [string, NewRevision['options'], string]>([
     hasValues: false,
   };
   const stored = state === 'missing' ? undefined : record;
-  recorded.revisions.begin(await migrateLatest(job, recorded, first, stored));
+  const pods = new Map(first.pods);
+  if (state === 'superseded') pods.set('retired', []);
+  recorded.revisions.begin(await migrateLatest(job, recorded, { ...first, pods }, stored));
   expect(await stopOf(restoreRevision(recorded, { ...first, options }, {}))).toBe(expected);
+});
+
+it.each([
+  ['gives the host more', false, {}, 'hold-secrets strict'],
+  ['does so on purpose', false, { holdSecrets: false, strict: false }, ''],
+  ['gives the host what it has', true, {}, ''],
+])('checks a first upgrade from 0.3.0 that %s (I13)', async (_, isSame, options, expected) => {
+  const { first, revisions, stored } = shop();
+  const helm = { release: 'shop', namespace: 'default', revision: 1, shownValues: {} };
+  revisions.begin({ ...first, helm, ...(isSame && { part: exposed.part }) });
+  const revision = revisions.add({ ...first, part: exposed.part });
+  const documents = new Map([...generated.documents, ...exposed.documents]);
+  const objects = objectsIn(exposed.files, 'default');
+  const steps = { live: () => Promise.resolve(isSame ? objects : []) };
+  const job = { session: { steps }, helm, options } as unknown as ReleaseJob;
+  const next = { revisions, stored, revision, documents, allowed: {} };
+  expect(await stopOf(refuseHiddenOptions(job, { next, generated: exposed, objects }))).toBe(
+    expected,
+  );
 });
 
 it.each([

@@ -1,9 +1,12 @@
 /** With several owners, an upgrade builds only on recorded objects that approvers saw (I13). */
 import { expect, it } from 'vitest';
+import { NO_PART } from '../../src/applications/parts.ts';
 import { reviewedPart } from '../../src/commands/helm/record.ts';
 import { objectsIn, titleOf } from '../../src/kubernetes/objects.ts';
-import { describeObjects } from '../../src/revisions/describe.ts';
-import { reviewedIn } from '../../src/revisions/rendering.ts';
+import { describeObjects, describeRendering } from '../../src/revisions/describe.ts';
+import { asShown, packRendering, reviewedIn } from '../../src/revisions/rendering.ts';
+import { RENDERING_FILE, Revisions } from '../../src/revisions/store.ts';
+import { revisionOfPart } from '../../src/rollout/recorded.ts';
 
 const KEEP = 'helm.sh/resource-policy: keep';
 const object = (kind: string, rest = '', annotations = ''): string =>
@@ -27,7 +30,25 @@ it('shows each changed field, and decodes Secrets', () => {
   ]);
 });
 
-it('reuses exactly the objects that it shows', () => {
+it('shows every object and field that witan helm leave installs', async () => {
+  const revisions = new Revisions('shop', undefined);
+  const record = (text: string) => {
+    const packed = packRendering({ metadata: {}, files: [{ name: 'a', text }], kept: [] });
+    const files = revisions.addFiles(new Map([[RENDERING_FILE, packed]]));
+    return revisions.add({ ...revisionOfPart(revisions, NO_PART, new Map()), files });
+  };
+  const before = record(object('Pod', 'spec.hostPID: true'));
+  const after = record(object('Pod', 'spec: { hostPID: true, containers: [{}] }'));
+  expect(await describeRendering(revisions, before, after)).toContain(
+    'Recorded Pod /a added: spec.hostPID=true, spec.containers.0={}',
+  );
+  const commented = rendering(object('Pod', '# unseen'), object('Service'));
+  const { kept } = asShown(commented, 'shop');
+  expect(objectsIn(kept, 'shop')).toEqual(objectsIn(commented.kept, 'shop'));
+  expect(kept[0]?.text).not.toContain('unseen');
+});
+
+it('reuses only data and kept objects without pods', () => {
   const recorded = rendering(
     object('ConfigMap'),
     object('PersistentVolumeClaim', '', KEEP),

@@ -9,7 +9,7 @@ import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { objectsIn, podOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { onlyInRevisions, type Recorded } from '../../revisions/held-values.ts';
-import { renderingOf, type RecordedRendering } from '../../revisions/rendering.ts';
+import { asShown, renderingOf, type RecordedRendering } from '../../revisions/rendering.ts';
 import type { Revision } from '../../revisions/revision.ts';
 import { deleteRecreated } from '../../rollout/plan.ts';
 import { requireSecrets } from '../../rollout/secrets.ts';
@@ -21,7 +21,13 @@ import { checkFlags, prepareInstall } from './install.ts';
 import { refuseLosses } from './leave-checks.ts';
 import { startRun } from './progress.ts';
 import { APPLICATION_ANNOTATION, inputsOf, valuesRef, type Inputs } from './record.ts';
-import { isHook, withRelease, type Invocation, type ReleaseJob } from './release.ts';
+import {
+  hasSeveralSigners,
+  isHook,
+  withRelease,
+  type Invocation,
+  type ReleaseJob,
+} from './release.ts';
 import { documentsIn, filesOf } from './render/documents.ts';
 import { removeRelease } from './uninstall.ts';
 
@@ -37,14 +43,15 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
     const { current, plan, plain } = await withReader(session, async (reader) => {
       const recorded = await findApplication(job, reader, history);
       const { revisions } = recorded;
-      const rendering = await renderingOf(revisions, revisions.current);
-      if (!isOwn(job, revisions) || !revisions.current || !rendering || revisions.unfinished) {
+      const found = await renderingOf(revisions, revisions.current);
+      if (!isOwn(job, revisions) || !revisions.current || !found || revisions.unfinished) {
         const message =
           'the release has no finished revision; run witan helm upgrade or rollback first';
         throw new CliError('CLI_USAGE', message, {
           fields: { release: helm.release, namespace: helm.namespace },
         });
       }
+      const rendering = hasSeveralSigners(job) ? asShown(found, helm.namespace) : found;
       await startRun(job, history, revisions);
       await refuseLosses(job, revisions.current, onlyInRevisions(recorded));
       // The host gets no value before these checks have passed.

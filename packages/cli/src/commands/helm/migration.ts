@@ -8,6 +8,7 @@ import { isTokenUri } from '../../owner-keys/token-uri.ts';
 import { UNKNOWN_OPTIONS } from '../../revisions/details.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
 import type { NewRevision } from '../../revisions/store.ts';
+import { podsIn } from '../../rollout/old-pods.ts';
 import type { Session } from '../../rollout/session.ts';
 import { isSignedByOwner } from '../../workspace/signed.ts';
 import { APPLICATION_ANNOTATION, withHelmRelease, type Inputs } from './record.ts';
@@ -90,8 +91,13 @@ export async function migrateLatest(
   const unknown = [...draft.options, UNKNOWN_OPTIONS];
   if (record?.application !== recorded.revisions.application)
     return options.adopt === true ? draft : { ...draft, options: unknown };
-  if (describes(record, draft)) return await migrate(session, recorded, draft, record);
-  const stale = await migrate(session, recorded, draft, { ...record, ...UNKNOWN_VALUES });
+  const isAccepted = describes(record, draft);
+  const newest = podsIn(draft.part);
+  if (isAccepted && Object.values(record.pods).every((one) => newest.has(one)))
+    return await migrate(session, recorded, draft, record);
+  // A record with earlier pods that are still accepted is also what a failed upgrade leaves.
+  const values = isAccepted ? {} : UNKNOWN_VALUES;
+  const stale = await migrate(session, recorded, draft, { ...record, ...values });
   return { ...stale, options: [...new Set([...stale.options, ...unknown])] };
 }
 

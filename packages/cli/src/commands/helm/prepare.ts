@@ -27,10 +27,11 @@ import {
 import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
 import { isOn } from './arguments.ts';
 import { secretValuesIn } from './held.ts';
+import { refuseHiddenOptions } from './hidden-options.ts';
 import { digestOfInput, type Start } from './progress.ts';
 import { inputsOf, madeFrom, reviewedPart, valuesRef, withHelmRelease } from './record.ts';
 import type { Inputs } from './record.ts';
-import type { ReleaseJob } from './release.ts';
+import { hasSeveralSigners, type ReleaseJob } from './release.ts';
 import { binaryOf } from './render/encodings.ts';
 import { previewChart, renderChart, type ChartSource, type HeldOrigin } from './render/index.ts';
 import { masked } from './render/masking.ts';
@@ -76,7 +77,9 @@ export async function prepare(
     previous,
     source: { chart: given.operands[1] ?? '', flags },
   };
-  return (await resume(request)) ?? (await renderAnew(request));
+  const prepared = (await resume(request)) ?? (await renderAnew(request));
+  await refuseHiddenOptions(job, prepared);
+  return prepared;
 }
 
 /** The values that the release has now. Helm's storage has a copy, which the host can change. */
@@ -237,10 +240,6 @@ async function render(request: Request): ReturnType<typeof renderChart> {
 function trustedPart(job: ReleaseJob, rendering: RecordedRendering): readonly DeploymentFile[] {
   const { files, kept } = rendering;
   return hasSeveralSigners(job) ? reviewedPart(rendering, job.helm.namespace) : [...files, ...kept];
-}
-
-function hasSeveralSigners({ session }: ReleaseJob): boolean {
-  return (session.active?.manifest.updateThreshold ?? 1) > 1;
 }
 
 async function inputsIn(

@@ -123,7 +123,7 @@ export async function withHelmRelease(
   };
 }
 
-/** The documents of a recorded rendering whose objects all of its approvers have seen. */
+/** The documents of a recorded rendering that have only the objects of `reviewedIn`. */
 export function reviewedPart(
   rendering: RecordedRendering,
   namespace: string,
