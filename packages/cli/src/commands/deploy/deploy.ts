@@ -51,6 +51,7 @@ import { namespacesOf, needsPrivileges, refuseCopies, withInherited } from './ne
 import type { RevisionOptions } from './next-revision.ts';
 import { openSession, type SessionOptions } from './session.ts';
 import { verdictOf, verifyCluster } from './verification.ts';
+import { isSigningCommand, keyName } from '../../owner-keys/command-name.ts';
 
 /** Parsed command-line options. */
 export interface DeployOptions extends GenerateOptions, RevisionOptions, SessionOptions {
@@ -161,8 +162,10 @@ async function reportDeployed({ session, retired }: RolledOut, manifest: string)
   } = session;
   const report = await asStep(context, 'verify', verifyCluster(session, manifest));
   context.printer.note(await scaleHint(session, manifest));
-  const [key = ''] = session.keys;
-  const keep = `Keep ${key}: it approves changes and decrypts its share.\n`;
+  const key = keyName(session.keys[0] ?? '');
+  const keep = isSigningCommand(key)
+    ? ''
+    : `Keep ${key}: it approves changes and decrypts its share.\n`;
   const { protections } = report.value;
   context.printer.result<'Deploy'>(
     { ok: true, folder: workspace.directory, manifest, ownerKey: key, ...retired, protections },
@@ -339,7 +342,7 @@ async function scaleHint({ steps, workspace, keys }: Session, manifest: string):
   const { slots } = await withVerified(steps.context, cluster, (client) => client.getMembers());
   if (slots.length === Number(options.replicas)) return '';
   const flags = Object.entries({
-    '--owner-key': keys,
+    '--owner-key': keys.map(keyName),
     '--manifest': manifest,
     '--endpoint': cluster.endpoint ?? [],
     '--config-dir': cluster.configDir ?? [],

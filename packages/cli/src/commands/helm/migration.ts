@@ -1,10 +1,7 @@
 /** Reads the records that 0.3.0 kept in Helm's storage, each signed by one owner. */
 import { gunzipSync } from 'node:zlib';
-import { loadApprovalKey } from '@witan/keys';
 import { generalDecrypt, type GeneralJWE } from 'jose';
-import { readKeyFile } from '../../owner-keys/key-file.ts';
-import { openSigner, openSigners } from '../../owner-keys/signer.ts';
-import { isTokenUri } from '../../owner-keys/token-uri.ts';
+import { openSigners } from '../../owner-keys/signer.ts';
 import { UNKNOWN_OPTIONS } from '../../revisions/details.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
 import type { NewRevision } from '../../revisions/store.ts';
@@ -135,10 +132,9 @@ async function openInputs(
   { inputs, encrypted }: SignedRecord,
 ): Promise<SignedInputs | undefined> {
   if (encrypted === undefined) return inputs;
-  for (const path of keys.filter((one) => !isTokenUri(one))) {
-    const { fingerprint } = await openSigner(context, path);
+  for (const { fingerprint, privateKey: key } of await openSigners(context, keys)) {
+    if (key === undefined) continue;
     if (!encrypted.recipients.some(({ header }) => header?.kid === fingerprint)) continue;
-    const key = await readKeyFile(context, path, loadApprovalKey);
     const { plaintext } = await generalDecrypt(encrypted, key);
     return JSON.parse(gunzipSync(plaintext).toString()) as SignedInputs;
   }

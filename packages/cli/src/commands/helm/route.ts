@@ -1,6 +1,7 @@
 /** Decides whether Witan or Helm runs a command line, so that `witan helm` can replace `helm`. */
 import type { Command, Option } from 'commander';
 import { hasValue } from './flag-sets.ts';
+import { splitWords } from '../../split-words.ts';
 
 /** The arguments for the `helm` group of Witan's parser, or those for Helm itself. */
 type Route = { readonly own: readonly string[] } | HelmCall;
@@ -64,7 +65,10 @@ export function routeHelm(
     return { verb, forHelm: forHelm.flat() };
   }
   const own = group.commands.find((one) => one.name() === verb)?.options ?? [];
-  const defaults = argumentsIn(splitWords(env['WITAN_HELM_OPTIONS'] ?? '', group), options);
+  const preset =
+    splitWords(env['WITAN_HELM_OPTIONS'] ?? '') ??
+    group.error('error: WITAN_HELM_OPTIONS has an unclosed quote');
+  const defaults = argumentsIn(preset, options);
   for (const [index, { flag, words }] of defaults.entries()) {
     const option = find(options, flag);
     const isComplete = option?.required === (words.length > 1 || words[0] !== flag);
@@ -112,12 +116,4 @@ function refuseProtections(given: readonly Argument[], group: Command): void {
     `error: template prints the chart's own objects, so ${flag} would have no effect; for ` +
       'confidential ones, pipe them to witan generate --all --file - --out -',
   );
-}
-
-/** Splits at white space outside quotes. A backslash is an ordinary character, as paths need. */
-function splitWords(text: string, group: Command): readonly string[] {
-  const words = text.match(/(?:"[^"]*"|'[^']*'|[^\s"'])+|\S/g) ?? [];
-  if (words.some((word) => /^["']$/.test(word)))
-    group.error('error: WITAN_HELM_OPTIONS has an unclosed quote');
-  return words.map((word) => word.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2'));
 }
