@@ -42,6 +42,18 @@ export function describeRevision(
   ];
 }
 
+/** The decisions of a proposed record that its author's own command has no need to show. */
+export function describeInherited(before: Draft | undefined, after: Draft): readonly string[] {
+  const releaseOf = ({ helm }: Draft): string[] =>
+    helm ? [`${helm.namespace}/${helm.release}`] : [];
+  const keysOf = ({ secrets }: Draft): string[] => [...secrets.keys()];
+  return [
+    ...differences('Helm release', before && releaseOf(before), releaseOf(after)),
+    ...differences('Held keys', before && keysOf(before), keysOf(after)),
+    ...differences('Encrypted claims', before?.encryptedClaims, after.encryptedClaims),
+  ];
+}
+
 /** A record has the whole key of a reader, but people compare fingerprints. */
 function optionText(option: string): string {
   return option.replace(/(?<=^--log-reader=).+/s, fingerprintOf);

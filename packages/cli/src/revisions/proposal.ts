@@ -7,9 +7,14 @@ import { contentsOf, partOf } from '../applications/parts.ts';
 import type { Plan } from '../applications/plan.ts';
 import { CliError } from '../errors.ts';
 import type { Reader } from '../approvals/read-values.ts';
-import { describeRendering, describeRevision, describeValues } from './describe.ts';
+import { isWellFormed, readRevisions } from './deployed.ts';
+import {
+  describeInherited,
+  describeRendering,
+  describeRevision,
+  describeValues,
+} from './describe.ts';
 import type { Revision } from './revision.ts';
-import { Revisions } from './store.ts';
 
 const UNREAD =
   'Warning: the change has revision records, which set held values. They are shown only to an ' +
@@ -25,25 +30,38 @@ export async function withRecords(reader: Reader, plan: Plan): Promise<Plan> {
   if (reader.signers.length === 0) return { ...plan, advice: [...plan.advice, UNREAD] };
   const [advice, documents] = [[...plan.advice], new Map(plan.documents)];
   for (const [application] of changed) {
-    const before = await Revisions.of(application, reader);
-    const after = await Revisions.of(application, reader, plan.manifest);
+    const before = await readRevisions(application, reader);
+    const after = await readRevisions(application, reader, plan.manifest);
     const isIn = (list: readonly (Revision | undefined)[], { digest }: Revision): boolean =>
       list.some((one) => one?.digest === digest);
-    const added = after.all.filter((one) => !isIn(before.all, one));
-    for (const revision of added) refuseHidden([plan.manifest, active], revision);
+    const added = after.all.filter(
+      (one) => !isIn(before.all, one) || (after.isApproved(one) && !before.isApproved(one)),
+    );
+    const isUnlisted = plan.manifest.applications.get(application)?.approved === undefined;
+    for (const revision of added) {
+      if (revision.isIgnored || !(await isWellFormed(after, revision, plan.manifest)))
+        throw refusal(revision, 'is invalid');
+      if (before.distrustsDeployers && isUnlisted) throw refusal(revision, 'hides who wrote it');
+      refuseHidden([plan.manifest, active], revision);
+    }
+    // Owners have not seen what deployers changed since their own last revision.
+    const seen = before.inherited.current;
+    const base = seen && { ...seen, secrets: before.current?.secrets ?? seen.secrets };
     const shown = after.all.filter(
       (one) =>
-        one === after.current ||
+        (one === after.current && !isIn([before.current], one)) ||
+        (one === after.inherited.current && !isIn([seen], one)) ||
         added.includes(one) ||
         (isIn(after.accepted, one) && !isIn(before.accepted, one)),
     );
     for (const revision of shown)
       advice.push(
-        ...describeRevision(before.current, revision, plan.manifest),
-        ...describeValues(before.current, revision),
+        ...(after.isApproved(revision) ? [] : ['A deployer wrote this revision.']),
+        ...describeInherited(seen, revision),
+        ...describeRevision(base, revision, plan.manifest),
+        ...describeValues(seen, revision),
       );
-    for (const revision of added)
-      advice.push(...(await describeRendering(after, before.current, revision)));
+    for (const revision of added) advice.push(...(await describeRendering(after, seen, revision)));
     const earlier = [before.current ?? [], before.accepted].flat();
     for (const entry of await after.initdata([...earlier, ...shown])) documents.set(...entry);
   }
@@ -51,17 +69,18 @@ export async function withRecords(reader: Reader, plan: Plan): Promise<Plan> {
 }
 
 /** A rollback signs the entries of a record, so signers must have seen them in a manifest. */
-function refuseHidden(
-  manifests: readonly ValidatedManifest[],
-  { application, part, digest }: Revision,
-): void {
+function refuseHidden(manifests: readonly ValidatedManifest[], revision: Revision): void {
+  const { application, part } = revision;
   const isShown = (manifest: ValidatedManifest): boolean => {
     const list = contentsOf(manifest).applications.get(application);
     const both = overlapOf(part, partOf(manifest, application));
     return withRevisions(manifest, application, { part: both, list }) === manifest;
   };
   if (manifests.some(isShown)) return;
-  const message =
-    'a record has pods or rules that the proposed manifest does not show; do not approve it';
-  throw new CliError('CLI_REVISION_UNREADABLE', message, { fields: { application, path: digest } });
+  throw refusal(revision, 'has pods or rules that the proposed manifest does not show');
+}
+
+function refusal({ application, digest: path }: Revision, reason: string): CliError {
+  const message = `a record ${reason}; do not approve it`;
+  return new CliError('CLI_REVISION_UNREADABLE', message, { fields: { application, path } });
 }

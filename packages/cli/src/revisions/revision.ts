@@ -8,8 +8,9 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { inKeyOrder, type Sha256Hex } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { documentDigest, encodeRevision, type RevisionRecord } from '@witan/manifest';
+import { NO_PART } from '../applications/parts.ts';
 import { CliError } from '../errors.ts';
-import { detailsJson, parseDetails, type Details } from './details.ts';
+import { detailsJson, parseDetails, UNKNOWN_OPTIONS, type Details } from './details.ts';
 
 /** The contents of a revision. */
 export interface Draft extends Details, Omit<RevisionRecord, 'documents'> {}
@@ -18,6 +19,8 @@ export interface Draft extends Details, Omit<RevisionRecord, 'documents'> {}
 export interface Revision extends Draft {
   readonly digest: Sha256Hex;
   readonly documents: readonly Sha256Hex[];
+  /** Set for a deployer's invalid record. The details are then those that owners approved last. */
+  readonly isIgnored?: boolean;
 }
 
 /** Stored documents, by digest. */
@@ -75,6 +78,35 @@ export function sealRevision(draft: Draft, chunks: Chunks): Revision {
 export function openRevision(digest: Sha256Hex, record: RevisionRecord, chunks: Chunks): Revision {
   const details = unpack(record.documents.slice(0, 1), chunks);
   return { ...parseDetails(details, record.documents.slice(1)), ...record, digest };
+}
+
+/** Keeps only what the Coordinators have checked of a record, such as its held values. */
+export function ignoredRevision(
+  {
+    digest,
+    application,
+    documents,
+    values,
+    secrets,
+    pods,
+  }: RevisionRecord & Pick<Revision, 'digest'>,
+  approved?: Details,
+): Revision {
+  const details = approved ?? {
+    salt: digest,
+    namespaces: [],
+    options: [UNKNOWN_OPTIONS],
+    tags: new Map(),
+    encryptedClaims: [],
+    objects: new Map(),
+    part: NO_PART,
+    held: new Map(),
+    files: new Map(),
+  };
+  const unknown = { revision: Infinity, target: undefined, shownValues: undefined };
+  const helm = approved?.helm && { ...approved.helm, ...unknown };
+  const record = { digest, application, documents, values, secrets, pods };
+  return { ...details, ...record, helm, base: undefined, isIgnored: true };
 }
 
 /** Joins the chunks of a file. @throws CliError CLI_REVISION_UNREADABLE */

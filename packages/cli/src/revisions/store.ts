@@ -2,14 +2,27 @@
 import { randomBytes } from 'node:crypto';
 import type { Sha256Hex } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
-import { decodeRevision, heldValueDigest, SECRET_SALT_BYTES } from '@witan/manifest';
+import {
+  decodeRevision,
+  deployerOf,
+  exclusiveSecrets,
+  heldValueDigest,
+  SECRET_SALT_BYTES,
+} from '@witan/manifest';
 import type { Attachments, HeldValue, ValidatedManifest } from '@witan/manifest';
 import { contentsOf, type RevisionList } from '../applications/parts.ts';
 import { CliError } from '../errors.ts';
 import { parseStored } from '../manifests/manifest-file.ts';
 import { documentsOf, type Documents } from '../protections/documents.ts';
 import { fetchDocuments, type Reader } from '../approvals/read-values.ts';
-import { hasSameContent, openRevision, packFiles, sealRevision, unpack } from './revision.ts';
+import {
+  hasSameContent,
+  ignoredRevision,
+  openRevision,
+  packFiles,
+  sealRevision,
+  unpack,
+} from './revision.ts';
 import type { Chunks, Draft, Revision } from './revision.ts';
 
 /** The contents of a new revision. */
@@ -23,6 +36,14 @@ const SUCCESSFUL_KEPT = 10;
 /** A failed revision may have generated a password that is in use. */
 const FAILED_KEPT = 5;
 
+/** The application whose deploy key is among the signers. */
+export function deployedBy(
+  manifest: ValidatedManifest,
+  signers: Reader['signers'],
+): string | undefined {
+  return signers.flatMap((one) => deployerOf(manifest, one.fingerprint) ?? [])[0]?.application;
+}
+
 export class Revisions {
   readonly application: string;
   /** Undefined before the cluster's first manifest. */
@@ -35,6 +56,10 @@ export class Revisions {
   proposed: Revision | undefined;
   /** The current revision, if the manifest still lists it as unfinished. */
   promoted: Revision | undefined;
+  /** Whether the reader has a deploy key. */
+  isDeployer = false;
+  /** The records that owners approved, newest first. Undefined if there never was a deployer. */
+  #approved: readonly Sha256Hex[] | undefined;
   #salt = randomBytes(16).toString('hex');
   readonly #chunks: Chunks = new Map();
   readonly #added: Revision[] = [];
@@ -45,7 +70,11 @@ export class Revisions {
     this.reader = reader;
   }
 
-  /** Reads those that a manifest lists. @throws CliError CLI_REVISION_UNREADABLE; ClientError */
+  /**
+   * Reads those that a manifest lists. Commands use `readRevisions`, which also checks them.
+   *
+   * @throws CliError CLI_REVISION_UNREADABLE, CLI_KEY_NOT_AN_OWNER; ClientError
+   */
   static async of(
     application: string,
     reader: Reader | undefined,
@@ -53,15 +82,80 @@ export class Revisions {
   ): Promise<Revisions> {
     const store = new Revisions(application, reader);
     const list = manifest && contentsOf(manifest).applications.get(application);
+    const own = reader && deployedBy(reader.deployment.manifest, reader.signers);
+    if (own !== undefined && own !== application) {
+      const message = 'the deploy key belongs to another application; check the key and the name';
+      const fields = { expected: own, found: application };
+      throw new CliError('CLI_KEY_NOT_AN_OWNER', message, { fields });
+    }
+    store.isDeployer = own !== undefined;
+    const hasDeployers = manifest?.deployers.has(application) === true;
+    store.#approved = list?.approved ?? (hasDeployers ? (list?.revisions ?? []) : undefined);
     // A manifest that owners supplied in a recovery can list records that were lost.
     const found = reader && (await fetchDocuments(reader, list?.revisions ?? []));
     for (const entry of found ?? []) store.#chunks.set(...entry);
     store.all = await store.#read(
       list?.revisions.filter((one) => one === list.current || found?.has(one)) ?? [],
     );
+    store.all = store.all.map((one) => store.#confined(one, manifest));
     store.current = store.all.find(({ digest }) => digest === list?.current);
     store.accepted = store.all.filter(({ digest }) => list?.accepted?.includes(digest));
     return store;
+  }
+
+  /** The stored revisions that owners have approved, newest first. */
+  get approved(): readonly Revision[] {
+    const find = (digest: Sha256Hex) => this.all.find((one) => one.digest === digest) ?? [];
+    return this.#approved?.flatMap(find) ?? this.all;
+  }
+
+  /** Whether the reader is an owner, and deployers may have written records or reordered them. */
+  get distrustsDeployers(): boolean {
+    return !this.isDeployer && this.#approved !== undefined;
+  }
+
+  /** Whether someone who cannot sign for the reader alone may have written a record. */
+  get hasSeveralSigners(): boolean {
+    const manifest = this.reader?.deployment.manifest;
+    const thresholds = [
+      manifest?.updateThreshold,
+      manifest?.deployers.get(this.application)?.threshold,
+    ];
+    return this.distrustsDeployers || thresholds.some((one = 1) => one > 1);
+  }
+
+  /** The revisions from which the next one inherits options, image digests and claims. */
+  get inherited(): Pick<Revisions, 'all' | 'current' | 'unfinished'> {
+    const { approved: all } = this;
+    return this.distrustsDeployers ? { all, current: all[0], unfinished: undefined } : this;
+  }
+
+  isApproved({ digest }: Pick<Revision, 'digest'>): boolean {
+    return this.#approved?.includes(digest) ?? true;
+  }
+
+  /**
+   * Whether the reader builds on a revision without asking. A deployer can also make an outdated
+   * record of the owners current, so owners trust their last one and the one that it replaces.
+   */
+  isTrusted({ digest }: Pick<Revision, 'digest'>): boolean {
+    if (!this.distrustsDeployers) return true;
+    const [last, previous] = this.approved;
+    return digest === last?.digest || (digest === previous?.digest && digest === last?.base);
+  }
+
+  /** Lists a revision as the owners'. The Coordinators then require their signatures. */
+  approve({ digest }: Revision): void {
+    this.#approved &&= [...new Set([digest, ...this.#approved])].slice(0, SUCCESSFUL_KEPT);
+  }
+
+  /** Replaces the details of a deployer's record that cannot be used. */
+  ignore(revision: Revision): void {
+    const ignored = ignoredRevision(revision, this.approved[0]);
+    const replace = (one: Revision): Revision => (one === revision ? ignored : one);
+    this.all = this.all.map(replace);
+    this.accepted = this.accepted.map(replace);
+    this.current &&= replace(this.current);
   }
 
   /** The latest revision, if its rollout has failed or has not finished. */
@@ -86,7 +180,8 @@ export class Revisions {
   /** Lets a repeated command, or that of another owner, arrive at the proposal that is pending. */
   async readProposals(): Promise<void> {
     const { reader } = this;
-    if (reader === undefined || reader.deployment.manifest.updateThreshold < 2) return;
+    if (reader === undefined) return;
+    if (reader.deployment.manifest.updateThreshold < 2 && !this.isDeployer) return;
     for (const { id, action, approvals } of (await reader.client.getPending()).changes) {
       if (action.kind !== 'manifest') continue;
       const full = (await reader.client.getPending(id)).changes.find(
@@ -98,7 +193,8 @@ export class Revisions {
       if (digest === undefined || this.all.some((one) => one.digest === digest)) continue;
       // One owner's malformed proposal must not block the others.
       const [revision] = await this.#read([digest]).catch(() => []);
-      this.#salt = revision?.salt ?? this.#salt;
+      if (revision === undefined || revision.isIgnored) continue;
+      this.#salt = revision.salt;
       if (approvals.some(({ owner }) => reader.signers.some((one) => one.fingerprint === owner)))
         this.proposed = revision;
     }
@@ -136,15 +232,28 @@ export class Revisions {
     return this.#values.get(digest)?.value;
   }
 
-  /** The next revision. It is an existing one if that has the same content. */
-  add(content: NewRevision): Revision {
+  /**
+   * The next revision. It is an existing one if that has the same content.
+   *
+   * @param isDeployed whether the content is a deployer's, so that owners can reuse such a record
+   */
+  add(content: NewRevision, isDeployed: boolean = false): Revision {
     const { application, current, unfinished, proposed } = this;
     const salt = current?.salt ?? this.#salt;
     const draft = { ...content, application, salt, base: current?.digest };
-    const same = [current, unfinished, proposed].find((one) => one && hasSameContent(one, draft));
+    const same = [current, unfinished, proposed].find(
+      (one) =>
+        one && !one.isIgnored && (isDeployed || this.isReusable(one)) && hasSameContent(one, draft),
+    );
     const revision = same ?? sealRevision(draft, this.#chunks);
     if (same === undefined) this.#added.push(revision);
     return revision;
+  }
+
+  /** Whether parts of a record may become those of the reader's own. */
+  isReusable(revision: Revision): boolean {
+    if (revision.isIgnored) return false;
+    return this.isDeployer || revision === this.proposed || this.isApproved(revision);
   }
 
   /** Keeps a revision in the lists from now on, also if its rollout is undone. */
@@ -178,8 +287,14 @@ export class Revisions {
     );
     const failed = digests.slice(0, SUCCESSFUL_KEPT).filter((digest) => !line.includes(digest));
     const kept = [...line.slice(0, SUCCESSFUL_KEPT), ...failed.slice(0, FAILED_KEPT), ...accepted];
-    const revisions = digests.filter((digest) => kept.includes(digest));
-    return { current: current.digest, ...(accepted.length > 0 && { accepted }), revisions };
+    const approved = this.#approved;
+    const retained = digests.filter((digest) => kept.includes(digest));
+    return {
+      current: current.digest,
+      ...(accepted.length > 0 && { accepted }),
+      revisions: [...new Set([...retained, ...(approved ?? [])])],
+      ...(approved && { approved }),
+    };
   }
 
   /** What the Coordinators lack of a list. */
@@ -210,7 +325,27 @@ export class Revisions {
       (digest) => [digest, decodeRevision(this.#chunks.get(digest) ?? new Uint8Array())] as const,
     );
     await this.#fetch(records.flatMap(([, { documents }]) => documents.slice(0, 1)));
-    return records.map(([digest, record]) => openRevision(digest, record, this.#chunks));
+    return records.map(([digest, record]) => {
+      try {
+        return openRevision(digest, record, this.#chunks);
+      } catch (error) {
+        if (this.isApproved({ digest })) throw error;
+        return ignoredRevision({ ...record, digest });
+      }
+    });
+  }
+
+  /** An owner's command reads the values that a record names, so a deployer must not add any. */
+  #confined(revision: Revision, manifest: ValidatedManifest | undefined): Revision {
+    if (manifest === undefined || this.isApproved(revision)) return revision;
+    const { approved } = this;
+    const own = exclusiveSecrets(manifest, this.application);
+    const secrets = [...revision.secrets].filter(
+      ([name, entry]) =>
+        entry !== undefined || own.has(name) || approved.some((one) => one.secrets.has(name)),
+    );
+    const confined = { ...revision, secrets: new Map(secrets) };
+    return revision.isIgnored ? ignoredRevision(confined, approved[0]) : confined;
   }
 
   async #fetch(digests: readonly Sha256Hex[]): Promise<void> {

@@ -58,6 +58,8 @@ export class StoredValues {
   }
 
   /**
+   * A deploy key reads nothing.
+   *
    * @param isRequired whether to ask the other owners if the keys are too few
    * @throws CliError CLI_APPROVALS_PENDING if it has asked them; ClientError
    */
@@ -66,6 +68,7 @@ export class StoredValues {
     const unique = new Map(refs.map((one) => [one.digest ?? one.name, one]));
     const wanted = [...unique.values()].filter((one) => this.peek(one) === undefined);
     if (reader === undefined || wanted.length === 0) return;
+    if (this.#revisions.isDeployer) return;
     const values = await readValues(reader, wanted, { propose: isRequired });
     for (const [at, { name, digest }] of wanted.entries()) {
       const value = values?.[at];
@@ -79,6 +82,12 @@ export class StoredValues {
       refs.map((ref) => {
         const value = this.peek(ref);
         if (value !== undefined) return [ref.name, value];
+        if (this.#revisions.isDeployer) {
+          const advice =
+            'the chart needs a held value, which a deploy key cannot read; pass it in the ' +
+            'chart’s values, or let an owner upgrade the release';
+          throw new CliError('CLI_KEY_NOT_AN_OWNER', advice, { fields: { secret: ref.name } });
+        }
         const message =
           'a dry run cannot ask other owners to approve reading a value; pass more keys';
         throw new CliError('CLI_THRESHOLD_NOT_MET', message, { fields: { secret: ref.name } });

@@ -27,6 +27,7 @@ import { adviceOnVolumes } from '../protections/volume-items.ts';
 import { describeRevision } from '../revisions/describe.ts';
 import { overriddenIn, type Recorded } from '../revisions/held-values.ts';
 import type { Revision } from '../revisions/revision.ts';
+import { adviceOnAuthor, leftToOwners } from './deployers.ts';
 import { deleteStuckPods, digestOf, podsIn, remainingPods, settledPart } from './old-pods.ts';
 import type { ManifestSteps, Retired } from './rollout.ts';
 import { requireSecrets, requireStored } from './secrets.ts';
@@ -39,6 +40,8 @@ export interface Next extends Recorded {
   readonly documents: Documents;
   /** The application file, which has the settings of a cluster's first manifest. */
   readonly source?: ValidatedManifest | undefined;
+  /** Set for a rollback to a deployer's revision, which does not become the owners' own. */
+  readonly isDeployed?: boolean;
   /** The exceptions that options have named. */
   readonly allowed: Partial<Omit<ManifestBase, 'manifest' | 'builtOn'>>;
 }
@@ -67,6 +70,7 @@ export async function planRevision(
       : { advice: adviceOnCalls(undefined, manifest) };
   const overridden = overriddenIn(next, revision).join(', ');
   const advice = [
+    ...adviceOnAuthor(revisions, revision),
     ...describeRevision(current, revision, manifest),
     ...(overridden === ''
       ? []
@@ -77,6 +81,14 @@ export async function planRevision(
   const attachments = entry.list && revisions.attachmentsFor(entry.list);
   if (attachments !== undefined) checkAttachments(attachments);
   return { manifest, application, advice, attachments, documents };
+}
+
+/** Lists the revision as the owners' if they sign it. @returns what a deploy key leaves to them */
+export function assignAuthor(next: Next): readonly string[] {
+  const { revisions, revision, isDeployed = false } = next;
+  const fields = leftToOwners(next);
+  if (revisions.isDeployer ? fields.length > 0 : !isDeployed) revisions.approve(revision);
+  return fields;
 }
 
 /** @throws CliError CLI_SECRETS_MISSING if a pod of the revision could not start */
@@ -90,6 +102,7 @@ export function requireValues({ revision, stored }: Next): void {
 export class RevisionSteps implements ManifestSteps {
   readonly application: string;
   readonly pods: ReadonlyMap<string, string>;
+  readonly isDeployer: boolean;
   readonly #next: Next;
   /** The application before this command. */
   readonly #before: Part;
@@ -100,6 +113,7 @@ export class RevisionSteps implements ManifestSteps {
   constructor({ active }: Session, next: Next) {
     const { application, part, objects, namespaces } = next.revision;
     this.application = application;
+    this.isDeployer = next.revisions.isDeployer;
     this.#next = next;
     this.#before = active === undefined ? NO_PART : partOf(active.manifest, application);
     this.#listed = active && contentsOf(active.manifest).applications.get(application);
@@ -116,6 +130,8 @@ export class RevisionSteps implements ManifestSteps {
     const { revisions, revision, source } = this.#next;
     if (session.active !== undefined) requireValues(this.#next);
     const part = overlapOf(revision.part, this.#before);
+    const fields = assignAuthor(this.#next).join(', ');
+    if (fields !== '') session.steps.noteOnce(`Only owners can change: ${fields}`);
     revisions.include(revision);
     const list = this.#pendingList();
     const file = source && { manifest: source, application: this.application };
@@ -150,9 +166,14 @@ export class RevisionSteps implements ManifestSteps {
   }
 
   async fail(session: Session, isUndone: boolean): Promise<void> {
-    const { current } = this.#next.revisions;
+    const { revisions } = this.#next;
+    const { current, accepted } = revisions;
     if (isUndone && current !== undefined) {
-      await this.#settle(session, current, false);
+      // Nobody is asked now, so the entries must not come from a record that a deployer chose.
+      if (current.isIgnored || revisions.distrustsDeployers) {
+        const list = revisions.listWith(current, current, accepted);
+        await this.#update(session, { part: this.#before, list }, 'Restoring the previous rules.');
+      } else await this.#settle(session, current, false);
       return;
     }
     // Where the revisions disagree, as on the target port of a Service, the old pods come first.

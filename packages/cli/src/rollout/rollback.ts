@@ -11,15 +11,18 @@ import { CliError, missingOption } from '../errors.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
 import { readManifestFile } from '../manifests/manifest-file.ts';
 import { readDocuments } from '../protections/documents.ts';
+import { readRevisions } from '../revisions/deployed.ts';
 import { describeRevision } from '../revisions/describe.ts';
 import { restoreHeld, type HeldOptions, type Recorded } from '../revisions/held-values.ts';
-import { Revisions, type NewRevision } from '../revisions/store.ts';
+import type { Revision } from '../revisions/revision.ts';
+import type { NewRevision, Revisions } from '../revisions/store.ts';
 import { StoredValues } from '../revisions/stored-values.ts';
 import type { Reader } from '../approvals/read-values.ts';
 import { withStoredInitdata } from '../workspace/stored.ts';
+import { adviceOnAuthor, changedClaims, requireConsent } from './deployers.ts';
 import { podsIn, settledPart } from './old-pods.ts';
 import { revisionOfPart } from './recorded.ts';
-import { planRevision, requireValues, type Next } from './revision-steps.ts';
+import { assignAuthor, planRevision, requireValues, type Next } from './revision-steps.ts';
 import {
   droppedProtections,
   refuseWeakenings,
@@ -38,15 +41,24 @@ export type RestoreOptions = HeldOptions & WeakeningOptions & Next['allowed'];
  */
 export async function restoreRevision(
   recorded: Recorded,
-  earlier: NewRevision,
+  earlier: NewRevision | Revision,
   options: RestoreOptions,
   objects?: readonly KubeObject[],
 ): Promise<Next> {
   const { revisions } = recorded;
-  const revision = revisions.add({ ...earlier, ...restoreHeld(recorded, earlier, options) });
+  const stored = 'digest' in earlier ? earlier : undefined;
+  if (stored?.isIgnored) {
+    const message = 'a deployer’s record of that revision is invalid; name another revision';
+    throw new CliError('CLI_REVISION_UNREADABLE', message, { fields: { path: stored.digest } });
+  }
+  // Deployers can also set pods without a record.
+  const isDeployed = stored ? !revisions.isApproved(stored) : revisions.distrustsDeployers;
+  const content = { ...earlier, ...restoreHeld(recorded, earlier, options) };
+  const revision = revisions.add(content, isDeployed);
   const { current = revision, accepted } = revisions;
   const documents = await revisions.initdata([revision, current, ...accepted]);
-  const next = { ...recorded, revision, documents, allowed: options };
+  const next = { ...recorded, revision, documents, allowed: options, isDeployed };
+  if (stored && !revisions.isTrusted(stored)) requireConsent(changedClaims(next), options);
   const { unprotected = objects === undefined ? onlyIn(current, revision) : [] } = revision;
   refuseWeakerRevision(next, options, objects ?? [], unprotected);
   return next;
@@ -83,6 +95,7 @@ export function rollBackApplication(
     const earlier = await chooseRevision(target, revisions, options.to);
     const next = await restoreRevision(recorded, earlier, options);
     requireValues(next);
+    assignAuthor(next);
     const active = partOf(target.deployment.manifest, application);
     const { part } = settledPart(next.revision.part, active, podsIn(active), false);
     const list = revisions.listWith(next.revision, next.revision, [current, ...accepted]);
@@ -107,8 +120,12 @@ export async function retireApplication(
     const now = partOf(active, application);
     if (unfinished === undefined || !hasNewestPods(unfinished, now))
       return planRetirement(active, application, file);
+    // The entries in a deployer's record need not be those that it could put into the manifest.
+    const isOwn =
+      !unfinished.isIgnored &&
+      (!revisions.distrustsDeployers || unfinished === revisions.approved[0]);
     const { part } = settledPart(
-      unfinished.part,
+      isOwn ? unfinished.part : newestPods(now),
       now,
       new Set(),
       file?.application === application,
@@ -118,7 +135,10 @@ export async function retireApplication(
     return {
       manifest,
       application,
-      advice: describeRevision(revisions.current, unfinished, manifest),
+      advice: [
+        ...adviceOnAuthor(revisions, unfinished),
+        ...describeRevision(revisions.current, unfinished, manifest),
+      ],
     };
   });
 }
@@ -131,8 +151,8 @@ function hasNewestPods({ part }: NewRevision, active: Part): boolean {
 
 function revisionsOf(reader: Reader, application: string): Promise<Revisions> {
   if (reader.signers.length > 0 || !reader.deployment.manifest.applications.has(application))
-    return Revisions.of(application, reader);
-  const expected = 'the key of an owner, which reads the application’s revisions';
+    return readRevisions(application, reader);
+  const expected = 'the key of an owner or deployer, which reads the application’s revisions';
   throw missingOption({ option: '--owner-key', expected, found: 'nothing' });
 }
 
@@ -155,7 +175,8 @@ async function chooseRevision(
   if (to === undefined) {
     const isSettled =
       !unfinished && current && isActive(deployment.manifest, application, current.part);
-    const found = isSettled === true ? previous : current;
+    const wanted = isSettled === true ? previous : current;
+    const found = current?.isIgnored || wanted?.isIgnored ? revisions.approved[0] : wanted;
     if (found !== undefined) return found;
     const message = 'the application has not changed since its first revision; pass --to';
     throw new CliError('CLI_USAGE', message, { fields });

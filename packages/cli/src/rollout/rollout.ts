@@ -19,6 +19,8 @@ import { waitForPods } from './wait.ts';
 export interface ManifestSteps {
   /** Undefined for the workloads that belong to none. */
   readonly application: string | undefined;
+  /** Whether a deploy key signs. Its job has no rights outside the application's namespaces. */
+  readonly isDeployer?: boolean;
   /** The namespace of each new pod, by the digest of its initdata. */
   readonly pods: ReadonlyMap<string, string>;
   /** Shows the change, and adds the new pods to the manifest. */
@@ -87,7 +89,8 @@ export async function rollOut(
     await manifest.require?.(session);
     if (kubernetes.isSimulated)
       await copySimulatedKeys(steps, workspace, [...manifest.pods.values()]);
-    if (manifest.application !== undefined) await applyAdmissionPolicy(steps, version);
+    if (manifest.application !== undefined && !manifest.isDeployer)
+      await applyAdmissionPolicy(steps, version);
     await deleteRecreated(steps, plan);
     await switchToRecreate(steps, plan.apply);
     await kubernetes.apply(plan);

@@ -16,7 +16,8 @@ import { shellWord } from '../../output/shell-word.ts';
 import { reviewToJson } from '../../protections/review.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { chooseHeld, type Offer } from '../../revisions/held-values.ts';
-import { Revisions } from '../../revisions/store.ts';
+import { readRevisions } from '../../revisions/deployed.ts';
+import { refuseDeployKey } from '../../rollout/deployers.ts';
 import { createNamespace } from '../../rollout/namespaces.ts';
 import { planChanges, type Plan } from '../../rollout/plan.ts';
 import {
@@ -245,6 +246,7 @@ async function check(
 /** Workloads of no application have no revisions, and `--upgrade-done` retires their old pods. */
 async function wholeManifest(opened: Session, options: Options): Promise<Deployment> {
   const { steps, active } = opened;
+  await refuseDeployKey(opened, 'deploy without --application');
   let files: Deployment['files'];
   const result = (value: object, text: string): void => {
     files = { value, text } as Result<'Generate'>;
@@ -283,14 +285,14 @@ function nextRevision(session: Session, given: Options, application: string): Pr
   return withReader(session, async (reader) => {
     const recorded = await openRecorded(
       session,
-      await Revisions.of(checkApplicationName(application), reader),
+      await readRevisions(checkApplicationName(application), reader),
     );
     const { current } = recorded.revisions;
     if (current?.helm !== undefined && given.adopt !== true) {
       const nextStep = 'use witan helm or another --application, or pass --adopt to take it over';
       throw clash(`the Helm release ${current.helm.release}`, application, nextStep);
     }
-    const options = await withInherited(given, recorded.revisions);
+    const options = await withInherited(given, recorded.revisions.inherited);
     const { next, ...made } = await generateRevision(session, recorded, options, {
       generate: (more) => generateFor(session, { ...options, ...more }),
       chooseHeld: async (keys) => {

@@ -28,6 +28,8 @@ export interface BindingOptions {
   readonly anyCluster?: boolean;
   /** Measures the kept manifest's place in the history, and its owners. */
   readonly refuseRetired?: boolean;
+  /** Replaces the binding of the running pods, if a deployer may have chosen that. */
+  readonly carriedBinding?: BindingSettings;
   readonly keep?: string;
   readonly configDir?: string;
 }
@@ -75,7 +77,8 @@ export async function chooseBinding(
     const expected = '--keep with the active manifest of a verified cluster';
     throw missingOption({ option: '--refuse-retired', expected, found: 'none' });
   }
-  const running = former && (await runningBinding(options, former, input.out));
+  const running =
+    former && (options.carriedBinding ?? (await runningBinding(options, former, input.out)));
   // The approvals of another cluster's owners prove nothing about the one to pin.
   const isMoved = pinCluster !== undefined && (running?.clusterId ?? pinCluster) !== pinCluster;
   const carried = isMoved ? undefined : running;

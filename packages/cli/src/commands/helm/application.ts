@@ -4,7 +4,8 @@ import { CliError } from '../../errors.ts';
 import { objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
 import { checkApplicationName } from '../../manifests/manifest-file.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
-import { Revisions } from '../../revisions/store.ts';
+import { readRevisions } from '../../revisions/deployed.ts';
+import type { Revisions } from '../../revisions/store.ts';
 import { planChanges, type Plan } from '../../rollout/plan.ts';
 import { previewOnServer } from '../../rollout/preflight.ts';
 import { openRecorded } from '../../rollout/recorded.ts';
@@ -31,12 +32,12 @@ export async function findApplication(
   const { session, helm, options } = job;
   // Helm allows dots in its names, and the manifest does not.
   const name = checkApplicationName(options.application ?? helm.release.replaceAll('.', '-'));
-  const named = await Revisions.of(name, reader);
+  const named = await readRevisions(name, reader);
   if (isOwn(job, named)) return await openRecorded(session, named);
   const deployed = history.findLast(({ status }) => status === 'deployed') ?? history.at(-1);
   const { application = name, record } = await readStored(job, deployed?.revision);
   const other =
-    application === name || options.application ? named : await Revisions.of(application, reader);
+    application === name || options.application ? named : await readRevisions(application, reader);
   const revisions = record !== undefined || isOwn(job, other) ? other : named;
   // Kubernetes has no object with the initdata of a hook that has finished.
   if (record !== undefined && deployed !== undefined && session.keep !== undefined)

@@ -11,23 +11,19 @@ import { objectsIn, podOf, type KubeObject } from '../../kubernetes/objects.ts';
 import { onlyInRevisions, type Recorded } from '../../revisions/held-values.ts';
 import { asShown, renderingOf, type RecordedRendering } from '../../revisions/rendering.ts';
 import type { Revision } from '../../revisions/revision.ts';
+import { refuseDeployKey } from '../../rollout/deployers.ts';
 import { deleteRecreated } from '../../rollout/plan.ts';
 import { requireSecrets } from '../../rollout/secrets.ts';
 import { withReader } from '../../rollout/session.ts';
 import { waitForPods } from '../../rollout/wait.ts';
 import { findApplication, isOwn, validate, waits } from './application.ts';
+import { checkLeaving } from './deployer-record.ts';
 import { writeBack } from './held.ts';
 import { checkFlags, prepareInstall } from './install.ts';
 import { refuseLosses } from './leave-checks.ts';
 import { startRun } from './progress.ts';
 import { APPLICATION_ANNOTATION, inputsOf, valuesRef, type Inputs } from './record.ts';
-import {
-  hasSeveralSigners,
-  isHook,
-  withRelease,
-  type Invocation,
-  type ReleaseJob,
-} from './release.ts';
+import { isHook, withRelease, type Invocation, type ReleaseJob } from './release.ts';
 import { documentsIn, filesOf } from './render/documents.ts';
 import { removeRelease } from './uninstall.ts';
 
@@ -38,6 +34,7 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
   await withRelease(context, invocation, OPERANDS, async (job) => {
     const { session, helm, isDryRun } = job;
     const { steps } = session;
+    await refuseDeployKey(session, 'hand a release back to Helm');
     await checkFlags(job, 'upgrade');
     const history = await helm.history();
     const { current, plan, plain } = await withReader(session, async (reader) => {
@@ -51,7 +48,8 @@ export async function helmLeave(context: CommandContext, invocation: Invocation)
           fields: { release: helm.release, namespace: helm.namespace },
         });
       }
-      const rendering = hasSeveralSigners(job) ? asShown(found, helm.namespace) : found;
+      const rendering = revisions.hasSeveralSigners ? asShown(found, helm.namespace) : found;
+      await checkLeaving(job, revisions, revisions.current);
       await startRun(job, history, revisions);
       await refuseLosses(job, revisions.current, onlyInRevisions(recorded));
       // The host gets no value before these checks have passed.

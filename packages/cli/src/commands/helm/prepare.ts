@@ -26,12 +26,13 @@ import {
 } from '../deploy/next-revision.ts';
 import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
 import { isOn } from './arguments.ts';
+import { checkRendered, checkReusedValues } from './deployer-record.ts';
 import { secretValuesIn } from './held.ts';
 import { refuseHiddenOptions } from './hidden-options.ts';
 import { digestOfInput, type Start } from './progress.ts';
 import { inputsOf, madeFrom, reviewedPart, valuesRef, withHelmRelease } from './record.ts';
 import type { Inputs } from './record.ts';
-import { hasSeveralSigners, type ReleaseJob } from './release.ts';
+import type { ReleaseJob } from './release.ts';
 import { binaryOf } from './render/encodings.ts';
 import { previewChart, renderChart, type ChartSource, type HeldOrigin } from './render/index.ts';
 import { masked } from './render/masking.ts';
@@ -79,26 +80,26 @@ export async function prepare(
   };
   const prepared = (await resume(request)) ?? (await renderAnew(request));
   await refuseHiddenOptions(job, prepared);
+  await checkRendered(job, prepared.next, prepared.rendering);
   return prepared;
 }
 
 /** The values that the release has now. Helm's storage has a copy, which the host can change. */
 async function previousOf(job: ReleaseJob, recorded: Recorded): Promise<Previous> {
-  const {
-    revisions: { current },
-    stored,
-  } = recorded;
+  const { revisions, stored } = recorded;
+  const { current } = revisions;
   if (current?.helm?.shownValues === undefined) return { hasValues: true, inputs: undefined };
+  checkReusedValues(job, revisions);
   const hasValues = Object.keys(current.helm.shownValues).length > 0;
   if (hasValues && reusesValues(job.given) && !job.isDryRun)
     await stored.read([...stored.own, ...valuesRef(current)], true);
   const isReset = isOn(job.given, '--reset-values');
   const inputs = await inputsOf(recorded, current).catch((error: unknown) => {
-    if (!isReset) throw error;
+    if (!isReset && revisions.isApproved(current)) throw error;
     return undefined;
   });
   // The other signers did not see the defaults, so one owner could have chosen them.
-  const defaults = hasSeveralSigners(job) ? {} : (inputs?.defaults ?? {});
+  const defaults = revisions.hasSeveralSigners ? {} : (inputs?.defaults ?? {});
   return {
     hasValues,
     inputs: inputs || !hasValues ? { config: inputs?.config ?? {}, defaults } : undefined,
@@ -119,7 +120,8 @@ async function resume(request: Request): Promise<Prepared | undefined> {
     job.given.flags.some(({ name }) => name === '--post-renderer');
   const candidates = [revisions.proposed, revisions.all[0]].filter((one) => {
     if (!one?.helm || !isDeepStrictEqual(one.options, recordedOptions(settings))) return false;
-    if (one.helm.revision > (last?.revision ?? 0)) return !hasOtherInput || hasSeveralSigners(job);
+    if (one.helm.revision > (last?.revision ?? 0))
+      return !hasOtherInput || revisions.hasSeveralSigners;
     return (
       !hasOtherInput && (one.digest === start.unfinished?.record || one === revisions.promoted)
     );
@@ -193,7 +195,7 @@ function offerOf(
   const lost = before.filter((path) => !hasPath(config, path)).join(', ');
   if (lost !== '') return { ...offer, doubt: `the values no longer set ${lost}` };
   // One owner could have recorded another password than the one that the pods got.
-  const isUnseen = offer.isReused && origin === 'supplied' && hasSeveralSigners(job);
+  const isUnseen = offer.isReused && origin === 'supplied' && revisions.hasSeveralSigners;
   return isUnseen ? { ...offer, doubt: 'the reused values yield another one' } : offer;
 }
 
@@ -210,7 +212,7 @@ async function render(request: Request): ReturnType<typeof renderChart> {
     source,
     revision: (last?.revision ?? 0) + 1,
     isUpgrade,
-    previous: before && trustedPart(job, before),
+    previous: before && trustedPart(request, before),
     stored: own,
     otherHeld: stored.names.filter((name) => !own.has(name)),
     readStored: async (names) => {
@@ -237,9 +239,14 @@ async function render(request: Request): ReturnType<typeof renderChart> {
 }
 
 /** One owner of several could have recorded other pods than those that the others approved. */
-function trustedPart(job: ReleaseJob, rendering: RecordedRendering): readonly DeploymentFile[] {
+function trustedPart(
+  { job, revisions }: Request,
+  rendering: RecordedRendering,
+): readonly DeploymentFile[] {
   const { files, kept } = rendering;
-  return hasSeveralSigners(job) ? reviewedPart(rendering, job.helm.namespace) : [...files, ...kept];
+  return revisions.hasSeveralSigners
+    ? reviewedPart(rendering, job.helm.namespace)
+    : [...files, ...kept];
 }
 
 async function inputsIn(

@@ -57,8 +57,9 @@ export async function inputsOf(
 export async function madeFrom(
   { revisions, stored }: Recorded,
   inputs: Inputs,
-  candidates: readonly (Revision | undefined)[],
+  earlier: readonly (Revision | undefined)[],
 ): Promise<Revision | undefined> {
+  const candidates = earlier.filter((one) => one !== undefined && revisions.isReusable(one));
   const value = packInputs(inputs);
   await stored.compare(candidates.flatMap(valuesRef).map((ref) => ({ ...ref, value })));
   const plain = revisions.addFiles(new Map([[VALUES_FILE, jsonOf(inputs)]])).get(VALUES_FILE);

@@ -129,11 +129,6 @@ async function namespaceOf(context: CommandContext, options: HelmOptions): Promi
   throw wrongOption({ option: '--namespace', expected: 'a DNS label', found: name });
 }
 
-/** Whether one owner may have written a record that others have approved. */
-export function hasSeveralSigners({ session }: ReleaseJob): boolean {
-  return (session.active?.manifest.updateThreshold ?? 1) > 1;
-}
-
 /** Whether only a hook creates the object. */
 export function isHook({ metadata }: KubeObject): boolean {
   return metadata.annotations?.['helm.sh/hook'] !== undefined;

@@ -199,7 +199,9 @@ async function targetAt(
     return pods.every((digest) => accepted.has(digest));
   };
   const candidates = latest && numberOf(latest) === number ? [latest, settled] : [settled, latest];
-  const record = candidates.find((one) => one !== undefined && matches(one));
+  // A deployer's record can claim any number.
+  const approved = revisions.approved.find((one) => numberOf(one) === number);
+  const record = [approved, ...candidates].find((one) => one !== undefined && matches(one));
   if (record !== undefined) return { number, record, objects };
   if (settled !== undefined || after === 0 || revisions.reader === undefined) return undefined;
   // The revision is from 0.3.0, so its pods come from the history of manifests.

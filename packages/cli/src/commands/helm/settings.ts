@@ -13,10 +13,10 @@ export type Settings = RevisionOptions & { readonly namespace: string };
 /** @throws CliError CLI_USAGE */
 export async function chooseSettings(
   job: ReleaseJob,
-  { application, all, current, unfinished }: Revisions,
+  { application, current, inherited }: Revisions,
 ): Promise<Settings> {
   const { session, helm, isDryRun } = job;
-  const options = await withInherited(job.options, { all, current, unfinished });
+  const options = await withInherited(job.options, inherited);
   // Nothing shows that the host has replayed an older record with the same pods.
   if (current?.helm && !current.files.has(RENDERING_FILE)) {
     session.steps.noteOnce(

@@ -14,6 +14,7 @@ import {
   writeActive,
   type Session,
 } from '../../rollout/session.ts';
+import { refuseDeployKey } from '../../rollout/deployers.ts';
 import { CliError } from '../../errors.ts';
 import { onlyInRevisions, type Recorded } from '../../revisions/held-values.ts';
 import { writeOutput } from '../../files.ts';
@@ -42,6 +43,7 @@ export async function helmUninstall(
     let keepsHistory = isOn(given, '--keep-history');
     if (deleteData && keepsHistory)
       throw new CliError('CLI_USAGE', 'pass either --delete-data or --keep-history');
+    await refuseDeployKey(session, 'uninstall a release');
     await checkFlags(job, 'uninstall');
     const history = await helm.history();
     const last = history.at(-1);
