@@ -35,7 +35,8 @@ export class Kubernetes {
   readonly #resources: (Resource & { readonly group: string })[] = [];
   #failure: unknown;
 
-  async start(): Promise<void> {
+  /** @param flags further ones of kube-apiserver */
+  async start(flags: Readonly<Record<string, string>> = {}): Promise<void> {
     await this.#server.start({
       // These wait for controllers: for service accounts, and to remove finalizers.
       'disable-admission-plugins': 'ServiceAccount,StorageObjectInUseProtection',
@@ -43,6 +44,7 @@ export class Kubernetes {
       'service-cluster-ip-range': '10.96.0.0/16',
       // Keeps the watches open for a day.
       'min-request-timeout': '86400',
+      ...flags,
     });
     const { groups } = await this.#get<{
       groups: readonly { preferredVersion: { groupVersion: string } }[];
