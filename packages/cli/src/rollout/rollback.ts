@@ -3,13 +3,13 @@ import type { SettledDeployment } from '@witan/client';
 import { generationIn, openHistory } from '../applications/history.ts';
 import { isActive, withRevisions } from '../applications/merge.ts';
 import { newestPods, partOf, type Part } from '../applications/parts.ts';
-import type { Target } from '../applications/plan.ts';
+import type { Plan, Target } from '../applications/plan.ts';
 import { change, partAt, planRetirement, planRollback } from '../approvals/application-update.ts';
 import type { RollbackOptions, Updated, UpdateOptions } from '../approvals/application-update.ts';
 import type { CommandContext } from '../context.ts';
 import { CliError, missingOption } from '../errors.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
-import { readManifestFile } from '../manifests/manifest-file.ts';
+import { readManifestFile, type ManifestFile } from '../manifests/manifest-file.ts';
 import { readDocuments } from '../protections/documents.ts';
 import { readRevisions } from '../revisions/deployed.ts';
 import { describeRevision } from '../revisions/describe.ts';
@@ -111,36 +111,43 @@ export async function retireApplication(
 ): Promise<Updated> {
   const file =
     options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
-  return await change(context, options, async (target) => {
-    const active = target.deployment.manifest;
-    const listed = active.applications.get(application);
-    if (listed?.current === listed?.revisions[0]) return planRetirement(active, application, file);
-    const revisions = await revisionsOf(target, application);
-    const { unfinished } = revisions;
-    const now = partOf(active, application);
-    if (unfinished === undefined || !hasNewestPods(unfinished, now))
-      return planRetirement(active, application, file);
-    // The entries in a deployer's record need not be those that it could put into the manifest.
-    const isOwn =
-      !unfinished.isIgnored &&
-      (!revisions.distrustsDeployers || unfinished === revisions.approved[0]);
-    const { part } = settledPart(
-      isOwn ? unfinished.part : newestPods(now),
-      now,
-      new Set(),
-      file?.application === application,
-    );
-    const list = revisions.listWith(unfinished, unfinished, []);
-    const manifest = withRevisions(active, application, { part, list });
-    return {
-      manifest,
-      application,
-      advice: [
-        ...adviceOnAuthor(revisions, unfinished),
-        ...describeRevision(revisions.current, unfinished, manifest),
-      ],
-    };
-  });
+  return await change(context, options, (target) => planRetiring(target, application, file));
+}
+
+/** @param file as for `planRetirement` */
+export async function planRetiring(
+  target: Reader,
+  application: string,
+  file?: ManifestFile,
+): Promise<Plan> {
+  const active = target.deployment.manifest;
+  const listed = active.applications.get(application);
+  if (listed?.current === listed?.revisions[0]) return planRetirement(active, application, file);
+  const revisions = await revisionsOf(target, application);
+  const { unfinished } = revisions;
+  const now = partOf(active, application);
+  if (unfinished === undefined || !hasNewestPods(unfinished, now))
+    return planRetirement(active, application, file);
+  // The entries in a deployer's record need not be those that it could put into the manifest.
+  const isOwn =
+    !unfinished.isIgnored &&
+    (!revisions.distrustsDeployers || unfinished === revisions.approved[0]);
+  const { part } = settledPart(
+    isOwn ? unfinished.part : newestPods(now),
+    now,
+    new Set(),
+    file?.application === application,
+  );
+  const list = revisions.listWith(unfinished, unfinished, []);
+  const manifest = withRevisions(active, application, { part, list });
+  return {
+    manifest,
+    application,
+    advice: [
+      ...adviceOnAuthor(revisions, unfinished),
+      ...describeRevision(revisions.current, unfinished, manifest),
+    ],
+  };
 }
 
 /** `witan set` can add pods that no revision has. */

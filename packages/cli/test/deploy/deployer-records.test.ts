@@ -19,7 +19,7 @@ import { INITDATA_FILE, Revisions } from '../../src/revisions/store.ts';
 import { StoredValues } from '../../src/revisions/stored-values.ts';
 import { revisionOfPart } from '../../src/rollout/recorded.ts';
 import { assignAuthor } from '../../src/rollout/revision-steps.ts';
-import { restoreRevision } from '../../src/rollout/rollback.ts';
+import { planRetiring, restoreRevision } from '../../src/rollout/rollback.ts';
 import type { Session } from '../../src/rollout/session.ts';
 import { deployment, GenerateFixture } from '../support/generate-fixture.ts';
 
@@ -181,6 +181,24 @@ it.each<readonly [Partial<Draft>, readonly string[]]>([
   const list = revisions.listWith(revision, state.revision, [revision]);
   const next = withRevisions(manifest, 'shop', { part: generated.part, list });
   expect(ownerOnlyFields(manifest, next, 'shop')).toHaveLength(fields.length);
+});
+
+it('takes no entry from an unfinished record when an owner retires the old pods', async () => {
+  const forged = record({ part: partWith({ dnsNames: ['bank.example'] }) });
+  const { reader, manifest: settled } = await after(owners);
+  const list = {
+    current: owners,
+    accepted: [forged],
+    revisions: [forged, owners],
+    approved: [owners],
+  };
+  const manifest = withRevisions(settled, 'shop', { part: generated.part, list });
+  const plan = await planRetiring(
+    { ...reader, deployment: { ...reader.deployment, manifest } },
+    'shop',
+  );
+  expect(plan.manifest.applications.get('shop')?.current).toBe(forged);
+  expect(ownerOnlyFields(manifest, plan.manifest, 'shop')).toEqual([]);
 });
 
 it('shows approvers a deployer’s record that a proposal makes theirs', async () => {
