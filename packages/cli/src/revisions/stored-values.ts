@@ -86,7 +86,7 @@ export class StoredValues {
           const advice =
             'the chart needs a held value, which a deploy key cannot read; pass it in the ' +
             'chart’s values, or let an owner upgrade the release';
-          throw new CliError('CLI_KEY_NOT_AN_OWNER', advice, { fields: { secret: ref.name } });
+          throw new CliError('CLI_OWNERS_NEEDED', advice, { fields: { secret: ref.name } });
         }
         const message =
           'a dry run cannot ask other owners to approve reading a value; pass more keys';

@@ -1,6 +1,6 @@
 /** What a deploy key leaves to the owners, and what owners take from a deployer's record (I13). */
 import { isDeepStrictEqual } from 'node:util';
-import { ownerOnlyFields } from '@witan/manifest';
+import { listedSecrets, ownerOnlyFields } from '@witan/manifest';
 import { withRevisions } from '../applications/merge.ts';
 import { contentsOf } from '../applications/parts.ts';
 import { CliError } from '../errors.ts';
@@ -42,6 +42,23 @@ export function changedClaims({ revisions, revision, source, allowed }: Made): r
   return ownerOnlyFields(active, next, application);
 }
 
+/** The held keys that a revision adds or removes, and the shared values that it replaces. */
+function changedSecrets({
+  revisions: { application, reader, current },
+  revision,
+}: Made): readonly string[] {
+  if (reader === undefined) return [];
+  const { own, others } = listedSecrets(reader.deployment.manifest, application);
+  const [before, after] = [current?.secrets ?? new Map<string, undefined>(), revision.secrets];
+  const isAllowed = (name: string): boolean => {
+    const [old, now] = [before.get(name), after.get(name)];
+    if (isDeepStrictEqual(old, now)) return own.has(name) || before.has(name);
+    return !others.has(name) && (own.has(name) || (old !== undefined && now !== undefined));
+  };
+  const names = new Set([...before.keys(), ...after.keys()]);
+  return [...names].filter((name) => !isAllowed(name)).map((name) => `the held value ${name}`);
+}
+
 /** What makes a deployer's revision a proposal, in its first update or in its last. */
 export function leftToOwners(made: Made): readonly string[] {
   const { revisions, revision } = made;
@@ -50,7 +67,11 @@ export function leftToOwners(made: Made): readonly string[] {
     Object.entries({ options, namespaces, release: [helm?.namespace, helm?.release] });
   const before = decisionsOf(revisions.current ?? revision);
   const changed = decisionsOf(revision).filter((one, at) => !isDeepStrictEqual(one, before[at]));
-  return [...changedClaims(made), ...changed.map(([name]) => `the revision’s ${name}`)];
+  return [
+    ...changedClaims(made),
+    ...changedSecrets(made),
+    ...changed.map(([name]) => `the revision’s ${name}`),
+  ];
 }
 
 /** @param found what an owner would take on a deployer's word @throws CliError */

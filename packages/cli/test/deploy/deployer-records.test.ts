@@ -172,16 +172,20 @@ it.each<readonly [Partial<Draft>, readonly string[]]>([
   [{ tags: new Map([['app:2', 'sha256:2']]) }, []],
   [{ options: ['--expose-secret=default/db'] }, ['the revision’s options']],
   [{ namespaces: ['staging'] }, ['the revision’s namespaces']],
+  [{ secrets: new Map([['a/b/c', undefined]]) }, ['the held value a/b/c']],
   [{ part: NO_PART }, ['workloads.web']],
-])('leaves even the first update of %j to the owners for %j', async (changes, fields) => {
-  const state = await after(owners, true);
-  const { revisions, manifest } = state;
-  const revision = revisions.add({ ...state.revision, ...changes });
-  expect(assignAuthor({ ...state, revision })).toEqual(fields);
-  const list = revisions.listWith(revision, state.revision, [revision]);
-  const next = withRevisions(manifest, 'shop', { part: generated.part, list });
-  expect(ownerOnlyFields(manifest, next, 'shop')).toHaveLength(fields.length);
-});
+])(
+  'leaves even the first update to the owners if they are needed (case %#)',
+  async (changes, fields) => {
+    const state = await after(owners, true);
+    const { revisions, manifest } = state;
+    const revision = revisions.add({ ...state.revision, ...changes });
+    expect(assignAuthor({ ...state, revision })).toEqual(fields);
+    const list = revisions.listWith(revision, state.revision, [revision]);
+    const next = withRevisions(manifest, 'shop', { part: generated.part, list });
+    expect(ownerOnlyFields(manifest, next, 'shop')).toHaveLength(fields.length);
+  },
+);
 
 it('takes no entry from an unfinished record when an owner retires the old pods', async () => {
   const forged = record({ part: partWith({ dnsNames: ['bank.example'] }) });
