@@ -183,7 +183,10 @@ export class Revisions {
     if (reader === undefined) return;
     if (reader.deployment.manifest.updateThreshold < 2 && !this.isDeployer) return;
     for (const { id, action, approvals } of (await reader.client.getPending()).changes) {
-      if (action.kind !== 'manifest') continue;
+      const hasOwner = approvals.some(
+        ({ owner }) => !deployerOf(reader.deployment.manifest, owner),
+      );
+      if (action.kind !== 'manifest' || !(hasOwner || this.isDeployer)) continue;
       const full = (await reader.client.getPending(id)).changes.find(
         (one) => one.id === id,
       )?.action;
