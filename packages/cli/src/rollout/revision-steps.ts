@@ -22,7 +22,6 @@ import { refuseDroppedCrl } from '../checks/lost-records.ts';
 import { CliError } from '../errors.ts';
 import { titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import type { ManifestBase } from '../manifests/manifest-base.ts';
-import { refuseUnreadableShares } from '../owner-keys/unreadable-shares.ts';
 import type { Documents } from '../protections/documents.ts';
 import { adviceOnVolumes } from '../protections/volume-items.ts';
 import { describeRevision } from '../revisions/describe.ts';
@@ -141,8 +140,6 @@ export class RevisionSteps implements ManifestSteps {
     const updated = await submit(session.steps.context, options, file, async (target) => {
       this.#refuseStale(target.deployment);
       const plan = await planRevision(target, this.#next, { part, list });
-      if (target.deployment.kind === 'founded')
-        refuseUnreadableShares(target.signers, plan.manifest);
       // Nothing may fail after the apply that could be known now.
       const final = { part: revision.part, list: revisions.listWith(revision, revision, []) };
       const settled = withRevisions(plan.manifest, this.application, final);
