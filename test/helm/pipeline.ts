@@ -48,6 +48,8 @@ export class Pipeline {
     const installation = await Installation.start(this.#path('cluster'), [build]);
     this.#installation = installation;
     installation.provideImages([IMAGE, build.initializerImage]);
+    await this.#kubernetes.start({ 'authorization-mode': 'RBAC' });
+    // Vault also listens on the next port, so it starts last.
     const address = `127.0.0.1:${(await freePorts(1)).join()}`;
     this.#env = {
       PATH: `${this.#path('bin')}:${process.env['PATH']}`,
@@ -60,7 +62,6 @@ export class Pipeline {
     };
     const flags = ['-dev', `-dev-listen-address=${address}`, '-dev-root-token-id=root'];
     this.#vault = spawn('vault', ['server', ...flags], { env: this.#env, stdio: 'ignore' });
-    await this.#kubernetes.start({ 'authorization-mode': 'RBAC' });
     this.#write('bin/witan', `#!/bin/sh\nexec '${process.execPath}' '${build.cli}' "$@"\n`);
     this.commit('vault-signer.sh', blockWith('#!/bin/bash', 'operate/signing-command.md'));
     const options = {
@@ -78,7 +79,8 @@ export class Pipeline {
       String(this.#issuer.publicKey.export({ type: 'spki', format: 'pem' })),
     );
     await succeeds(
-      this.owner(`vault secrets enable transit
+      this.owner(`for _ in $(seq 60); do vault secrets list && break; sleep 1; done
+        vault secrets enable transit
         vault auth enable jwt
         vault write auth/jwt/config jwt_validation_pubkeys=@issuer.pem
         kubectl create namespace witan
