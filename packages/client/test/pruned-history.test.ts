@@ -4,7 +4,7 @@ import { makeOwner, WORKLOAD, type Owner, type TestCluster } from '@witan/client
 import { unixMillis } from '@witan/core';
 import { signP256 } from '@witan/keys';
 import type { ClusterBinding } from '@witan/manifest';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { ApprovedBuilds, memoryFloorStore, type FloorStore } from '../src/index.ts';
 import { code, Harness } from './support/harness.ts';
 
@@ -211,6 +211,19 @@ describe('a new pod with an old checkpoint', () => {
     cluster.recover();
     yearsPass(alice);
     await expect(start(binding)).resolves.toBeDefined();
+  });
+
+  it('takes no recovery that it has already followed for a fork', async () => {
+    const approvedBuilds = new ApprovedBuilds(measured());
+    // As if the connection were lost before the credentials arrive.
+    vi.spyOn(approvedBuilds, 'learn').mockReturnValue();
+    const prover = harness.hardware.prover(WORKLOAD);
+    cluster.recover();
+    for (let round = 0; round < 2; round += 1) {
+      yearsPass(alice);
+      const pod = harness.fixture.client({ coordinators: [], approvedBuilds, prover });
+      await expect(pod.issueCredentials({ privateKey })).resolves.toBeDefined();
+    }
   });
 
   it.for(['pruned', 'retained'])('refuses an approved fork whose start is %s', async (kind) => {

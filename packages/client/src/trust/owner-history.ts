@@ -103,7 +103,9 @@ export async function followOwners(
   if (!isApproved(newest.transition)) {
     throw unapproved(generation, "signatures of this pod's owners or their successors", 'too few');
   }
-  const { checkpointEpoch } = known;
+  // The epoch moves with the checkpoint, or the recoveries in between would look like forks.
+  const checkpointEpoch =
+    known.checkpointEpoch && Math.max(known.checkpointEpoch, newest.transition.epoch);
   return { ...(await approvedIn(newest, crypto)), checkpoint: head, checkpointEpoch, clusterId };
 }
 
