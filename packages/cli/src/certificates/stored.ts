@@ -1,6 +1,6 @@
 /** Public certificates as imported secrets: their names, and the checks before a change. */
 import { X509Certificate, type KeyObject } from 'node:crypto';
-import type { PublicCertificate } from '@witan/client';
+import type { Client, PublicCertificate } from '@witan/client';
 import { privateKeyPemOf } from '@witan/keys';
 import { certificateSecrets, SECRET_SALT_BYTES, type ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
@@ -35,6 +35,16 @@ export function valuesOf(name: string, key: KeyObject | undefined, chain?: Chain
   if (key !== undefined) values.set(keyName, privateKeyPemOf(key).expose());
   if (chain !== undefined) values.set(chainName, chainBytes(chain));
   return values;
+}
+
+/** What is stored under a name. A key that cannot be parsed differs from every other key (I16). */
+export async function readStored(client: Client, name: string): Promise<PublicCertificate> {
+  const stored = await client.getPublicCertificate(name);
+  if (stored.keyFingerprint !== undefined) return stored;
+  const [keyName] = certificateSecrets(name);
+  const { secrets } = await client.listSecrets();
+  const exists = secrets.some((one) => one.name === keyName && !one.deleted);
+  return exists ? { ...stored, keyFingerprint: '(unreadable)' } : stored;
 }
 
 /**

@@ -11,6 +11,7 @@ import {
   certificateOf,
   checkReplacement,
   PUBLIC_SALT,
+  readStored,
   refuseOtherKey,
   valuesOf,
 } from '../certificates/stored.ts';
@@ -74,9 +75,7 @@ async function readCertificate(
   const chain = hasChain ? parseChain(text) : undefined;
   if (chain !== undefined) context.printer.note(`  certificate ${describeLeaf(chain[0])}\n`);
   const key = hasKey ? parseKey(text) : undefined;
-  const stored = await withVerified(context, options, (client) =>
-    client.getPublicCertificate(name),
-  );
+  const stored = await withVerified(context, options, (client) => readStored(client, name));
   if (chain !== undefined) checkReplacement(stored, chain, key, {});
   else if (key !== undefined) refuseOtherKey(stored, key);
   return valuesOf(name, key, chain);

@@ -10,6 +10,7 @@ import { describeLeaf, keyFingerprintOf, parseChain, parseKey } from '../../cert
 import {
   checkReplacement,
   PUBLIC_SALT,
+  readStored,
   valuesOf,
   type ChainOptions,
 } from '../../certificates/stored.ts';
@@ -87,7 +88,7 @@ export async function certificateSet(
   await withClient(context, options, async (client) => {
     // The versions are read first, so a pair that is replaced during the check causes a conflict.
     const found = await find(client);
-    checkReplacement(await client.getPublicCertificate(name), chain, key, options);
+    checkReplacement(await readStored(client, name), chain, key, options);
     if (chain.length === 1)
       context.printer.note(
         'Warning: the chain has no intermediate CA, so clients must know its issuer.\n',
