@@ -22,7 +22,7 @@ const USER = '127.0.0.2';
 const LOCAL = `${USER}:15432`;
 const WAIT_MS = 90_000;
 /** Sparse files of the size of the node's disk. In their place, the test's guests mount memory. */
-const EMPTY_DIR_DISKS = /\/kubernetes\.io~empty-dir\/[^/]+\/disk\.img$/;
+export const EMPTY_DIR_DISKS: RegExp = /\/kubernetes\.io~empty-dir\/[^/]+\/disk\.img$/;
 const VALUES =
   'image.tag=18.6,persistence.enabled=false,livenessProbe.enabled=false,' +
   'startupProbe.initialDelaySeconds=5';

@@ -15,6 +15,7 @@ import { checkScenario, guideScenario } from './check.ts';
 import { closedGuestScenario } from './closed-guest.ts';
 import { connectScenario } from './connect.ts';
 import { killedInitializer, redirectedPull } from './hostile-host.ts';
+import { httpsScenario } from './https.ts';
 import { logsScenario } from './logs.ts';
 import { peerPodsScenario } from './peer-pods.ts';
 import { powerCutScenario } from './power-cut.ts';
@@ -33,6 +34,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'policy-mutants': policyMutants,
   charts: chartsScenario,
   connect: connectScenario,
+  https: (rig) => httpsScenario(rig, 'deploy'),
+  'https-helm': (rig) => httpsScenario(rig, 'helm'),
   'peer-pods': peerPodsScenario,
   'vm-kernel-parameters': kernelParametersScenario,
   'vm-runtime-rs': runtimeRsScenario,
