@@ -40,13 +40,12 @@ function optionsOf(site: Site, ...names: readonly (keyof Site)[]): readonly stri
 
 /** @param artifacts the directory for the files to publish */
 export function suitesOf(site: Site, artifacts: string): readonly Suite[] {
-  const others = ['--exclude=test/clients/**', '--exclude=test/integration/azure/**'];
   const inVm = site.wrapper === undefined ? [] : ['--initdb-outside'];
   return [
     suite('gates', npm('check'), npm('regorus')),
     suite('unit', long(npm('test'))),
     suite('artifacts', [process.execPath, 'scripts/release/artifacts-main.ts', artifacts]),
-    suite('e2e', long(npm('test:e2e', ...others))),
+    suite('e2e', long(npm('test:e2e', '--exclude=test/integration/azure/**'))),
     suite('clients', long(npm('test:clients'))),
     suite('azure', npm('test:azure')),
     suite('fuzz', npm('fuzz')),
