@@ -30,6 +30,8 @@ export interface CoordinatorConfig {
   /** File with the measured initdata. */
   readonly initdataFile: string;
   readonly logLevel: string;
+  /** The ID of a backup whose upload needs no signature. Owners' shares still decide. */
+  readonly restoreBackup?: string;
   /**
    * Maximum time that shutdown waits for the cluster to have quorum without this replica, in ms.
    */
@@ -55,6 +57,7 @@ Runs one Coordinator replica. Settings may also come from the environment.
   --operators HOST:PORT  answer probes and monitoring over HTTP  (WITAN_OPERATORS, default nowhere)
   --key-broker HOST:PORT serve the key broker (KBS) protocol     (WITAN_KEY_BROKER, default off)
   --stop-wait SECONDS    wait before a stop until it is safe     (WITAN_STOP_WAIT, default 0)
+  --restore-backup ID    accept this backup without a signature  (WITAN_RESTORE_BACKUP)
   --log-level LEVEL      debug, info, warn or error              (WITAN_LOG_LEVEL, default info)
   --help                 show this text
 
@@ -78,6 +81,7 @@ const OPTIONS = {
   initdata: { type: 'string', variable: 'WITAN_INITDATA' },
   'log-level': { type: 'string', variable: 'WITAN_LOG_LEVEL' },
   'stop-wait': { type: 'string', variable: 'WITAN_STOP_WAIT' },
+  'restore-backup': { type: 'string', variable: 'WITAN_RESTORE_BACKUP' },
   operators: { type: 'string', variable: 'WITAN_OPERATORS' },
   'key-broker': { type: 'string', variable: 'WITAN_KEY_BROKER' },
 } as const;
@@ -113,6 +117,9 @@ export function parseConfig(
   if (!LOG_LEVELS.includes(logLevel)) throw usage('--log-level', LOG_LEVELS.join(', '), logLevel);
   const operators = values.operators ?? '';
   const keyBroker = values['key-broker'] ?? '';
+  const restoreBackup = values['restore-backup']?.trim() ?? '';
+  if (!/^([0-9a-f]{64})?$/.test(restoreBackup))
+    throw usage('--restore-backup', '64 hex digits', `${restoreBackup.length} other characters`);
   return {
     slot,
     listen: readAddress('--listen', given('listen')),
@@ -122,6 +129,7 @@ export function parseConfig(
     dataDirectory: given('data'),
     initdataFile: given('initdata'),
     logLevel,
+    ...(restoreBackup !== '' && { restoreBackup }),
     stopWaitMs: readSeconds(values['stop-wait'] ?? '0'),
     endorsements: values.endorsements,
     ...(allowsOldTdxKernel(env) && { allowOldTdxKernel: true }),

@@ -417,12 +417,13 @@ class Wiring {
     self: SelfEvidence,
     parseManifest: ParseManifest,
   ): Omit<ServiceContext, 'initdata'> {
+    const { restoreBackup } = this.#options.config;
     return {
       crypto: nodeCrypto,
       parseManifest,
       clock: systemClock,
       replica: this.#replica,
-      restore: new PendingRestore(this.#replica, this.#network, initdata.firstOwners !== undefined),
+      restore: new PendingRestore(this.#replica, initdata.firstOwners !== undefined, restoreBackup),
       backups: new BackupCoverage(),
       capacity: this.#capacity,
       writer: new Writer({

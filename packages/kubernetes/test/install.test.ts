@@ -126,6 +126,7 @@ const CASES: readonly (readonly [string, InstallSettings])[] = [
       ...REAL,
       tee: 'snp',
       keyBroker: true,
+      firstOwners: { keys: [], threshold: 1 },
       network: { proxy: 'http://proxy:3128', endorsementsOffline: true },
     },
   ],
@@ -149,6 +150,7 @@ describe.each(CASES)('an installation on %s', (tee, settings) => {
       slots: ['witan-0', 'witan-1', 'witan-2', 'witan-3', 'witan-4'],
       peers: settings.peers,
       sealing: settings.sealing,
+      firstOwners: settings.firstOwners,
       ...(tee === 'simulated' ? { developmentRoots: settings.developmentRoots } : {}),
     });
     expect(texts.get('policy.json')).toContain(IMAGE);
@@ -161,6 +163,10 @@ describe.each(CASES)('an installation on %s', (tee, settings) => {
     const initdata = gunzipSync(Buffer.from(/H4sI[\w+/=]+/.exec(yaml)?.[0] ?? '', 'base64'));
     const policy = readInitdata(initdata).get('policy.rego') ?? '';
     expect(policy.includes('WITAN_ALLOW_OLD_TDX_KERNEL')).toBe(isAllowed);
+  });
+
+  it('lets the host name a backup only where uploads need a signature', () => {
+    expect(yaml.includes('name: witan-restore')).toBe(settings.firstOwners !== undefined);
   });
 
   it('keeps a majority while pods are replaced', () => {

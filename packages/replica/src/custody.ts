@@ -79,15 +79,6 @@ export class Custody implements RecoveryCustody {
   }
 
   /**
-   * Whether a fellow founder may try the shares of an uploaded backup. Neither is bound yet,
-   * so both keep them outside the replica, and wipe them unless they restore that backup.
-   */
-  mayTryShares(incarnation: IncarnationId): boolean {
-    const rules = { manifest: undefined, isConfirmed: false };
-    return this.boundTo === undefined && this.refusal({ incarnation }, rules) === undefined;
-  }
-
-  /**
    * A recovery notice without the secrets that the peer may not have. Shares go to twins only,
    * because they may be shares of a newer seed than the manifest's.
    */

@@ -34,7 +34,7 @@ import {
   type JoinRequest,
 } from './membership/join.ts';
 import { RecoveryParticipation } from './recovery/participation.ts';
-import type { BackupLog, PossibleSeed, RecoveryNotice, ShareSubmission } from './recovery/ports.ts';
+import type { BackupLog, RecoveryNotice, ShareSubmission } from './recovery/ports.ts';
 import type { RecoveryProgress } from './recovery/progress.ts';
 import { takeFormerLog } from './recovery/reuse.ts';
 import type { Phase, ReplicaOptions } from './replica-options.ts';
@@ -211,17 +211,6 @@ export class Replica {
     // that is about to join a cluster or its recovery.
     const isNew = this.#cluster !== undefined || this.#recovery.isRestoring(backup);
     return this.isEmpty && isNew && this.#custody.mayEnter(backup.claim.held.clusterId);
-  }
-
-  /** See `FullRecovery.tryBackup`. */
-  tryBackup(backup: BackupLog, seed: PossibleSeed): RecoveryProgress['obstacle'] {
-    return this.#recovery.tryBackup(backup, seed);
-  }
-
-  /** See `Custody.mayTryShares`. */
-  mayTryShares(peer: IncarnationId): boolean {
-    const isFounder = this.#cluster?.members().some(({ incarnation }) => incarnation === peer);
-    return isFounder === true && this.#custody.mayTryShares(peer);
   }
 
   /** Whether another slot has begun to restore this backup. */

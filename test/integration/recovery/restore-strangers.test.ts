@@ -5,7 +5,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { beforeAll, expect, it, vi } from 'vitest';
 import type * as Cli from '@witan/cli';
 import type { Client } from '@witan/client';
-import { clusterId, type ClusterId, type Secret } from '@witan/core';
+import { clusterId, toHex, type ClusterId, type Secret } from '@witan/core';
 import { clientOf, waitUntilServing } from '@witan/devcluster';
 import {
   dealShares,
@@ -17,6 +17,7 @@ import {
   spkiOf,
 } from '@witan/keys';
 import {
+  backupIdOf,
   backupPrefix,
   changesAfter,
   decodeRecoveryHeaderUnverified,
@@ -35,6 +36,7 @@ const withRelease = skipUnless(
   'needs WITAN_LONG_TESTS=1 and the release commit',
 );
 const NOT_EMPTY = { fields: { remoteCode: 'REPLICA_NOT_EMPTY' } };
+const NOT_SIGNED = { fields: { remoteCode: 'BACKUP_NOT_SIGNED' } };
 
 interface Manifest {
   readonly coordinators: readonly object[];
@@ -46,6 +48,7 @@ const { path, key, witan, phase } = recoverySteps(test);
 const read = (file: string): Manifest => JSON.parse(readFileSync(file, 'utf8')) as Manifest;
 const file = (name: string): Buffer => readFileSync(path(`${name}.backup`));
 const newest = () => readBackup(file('newest'), nodeCrypto);
+const newestId = (): string => toHex(backupIdOf(newest().header, nodeCrypto));
 
 beforeAll(async () => {
   const { layout } = test.current.cluster;
@@ -71,7 +74,7 @@ beforeAll(async () => {
   assert.doesNotMatch(saved.stderr, /still ask for a backup/);
 });
 
-async function reinstall(isOwned: boolean, names = 'alice'): Promise<void> {
+async function reinstall(isOwned: boolean, names = 'alice', allowed = ''): Promise<void> {
   const { cluster } = test.current;
   const program = PROGRAMS.find(({ name }) => name === 'coordinator') ?? assert.fail();
   const initdataFile = isOwned ? path(`${names}.initdata`) : cluster.layout.initdata;
@@ -79,7 +82,8 @@ async function reinstall(isOwned: boolean, names = 'alice'): Promise<void> {
   for (const slot of slots) await cluster.killSlot(slot);
   for (const slot of slots) {
     rmSync(cluster.layout.data(slot), { recursive: true });
-    await cluster.startSlot(slot, { version: { program, initdataFile } });
+    const env = { WITAN_RESTORE_BACKUP: allowed };
+    await cluster.startSlot(slot, { version: { program, initdataFile }, env });
   }
   await phase('founded');
 }
@@ -124,8 +128,9 @@ async function forge(cluster: ClusterId) {
   const prefix = backupPrefix({ ...header, floor, historyPublicKey, recoveryHeader }, (bytes) =>
     sign('sha256', bytes, { key: privateKey, dsaEncoding: 'ieee-p1363' }),
   );
-  const share = encodeShare(await openShare(dealt.shares[0]?.jwe ?? '', privateKey));
-  return { bytes: Buffer.concat([prefix, state]), proof: { recoveryHeader, share } };
+  const bytes = Buffer.concat([prefix, state]);
+  const backupId = backupIdOf(readBackup(bytes, nodeCrypto).header, nodeCrypto);
+  return { bytes, proof: { backupId } };
 }
 
 function restoreAs(name: string): readonly string[] {
@@ -133,26 +138,22 @@ function restoreAs(name: string): readonly string[] {
   return ['backup', 'restore', path('newest.backup'), '--accept-loss', ...trust, ...key(name)];
 }
 
-it('is not bound by a forged backup and its share, with first owners (I12)', async () => {
+it('is not bound by a forged backup, with first owners (I12)', async () => {
   await reinstall(true, 'alice+carol');
   const forged = await forge(newest().header.floor.clusterId);
-  for (const { bytes, proof } of [await forge(clusterId('ab'.repeat(32))), forged]) {
-    await upload(bytes, proof);
-    await submit(proof.share, true);
-  }
+  await expect(upload(forged.bytes, forged.proof)).rejects.toMatchObject(NOT_SIGNED);
+  await expect(upload(file('older'))).rejects.toMatchObject(NOT_SIGNED);
+  const early = await witan('bob', ...restoreAs('bob'), '--wait=0');
+  for (const text of ['BACKUP_NOT_SIGNED', newestId()]) expect(early.stderr).toContain(text);
   await phase('founded');
-  // Bob is no first owner, but his share keeps out uploads without one.
-  expect((await witan('bob', ...restoreAs('bob'), '--wait=0')).code).toBe(6);
-  await expect(upload(file('older'))).rejects.toMatchObject(NOT_EMPTY);
-  await upload(forged.bytes, forged.proof);
   expect((await witan('carol', ...restoreAs('carol'), '--wait=0')).code).toBe(6);
   await expect(upload(forged.bytes, forged.proof)).rejects.toMatchObject(NOT_EMPTY);
   const { stdout, stderr } = await witan('bob', ...restoreAs('bob'), '--json');
   expect(JSON.parse(stdout), stderr).toMatchObject({ epoch: 2, generation: 2 });
 });
 
-it('is restored without a first owner’s key, once the shares decrypt it', async () => {
-  await reinstall(true);
+it('is restored without a first owner’s key, if the host allows it', async () => {
+  await reinstall(true, 'alice', newestId());
   expect((await witan('later', ...restoreAs('bob'), '--wait=0')).code).toBe(6);
   const { stdout, stderr } = await witan('later', ...restoreAs('carol'), '--json');
   expect(JSON.parse(stdout), stderr).toMatchObject({ epoch: 2, generation: 2 });
@@ -171,7 +172,7 @@ it('is restored without a proof, by shares that go to single replicas', async ()
 });
 
 it('is restored by shares that go to different replicas, with first owners', async () => {
-  await reinstall(true);
+  await reinstall(true, 'alice', newestId());
   await upload(file('newest'));
   await submit(await shareOf('bob'), false, 0);
   await submit(await shareOf('carol'), false, 2);
@@ -183,12 +184,16 @@ it('is restored by the CLI of 0.3.0 (I14)', { ...withRelease, timeout: 300_000 }
   const { run } = (await import(path('release/packages/cli/src/index.ts'))) as typeof Cli;
   for (const isOwned of [false, true]) {
     await reinstall(isOwned);
-    await upload((await forge(clusterId('ab'.repeat(32)))).bytes);
     const output = vi.fn<(text: string) => void>();
     const endpoints = test.current.cluster.endpoints.join();
     const place = ['--endpoint', endpoints, '--config-dir', path(`released-${isOwned}`)];
     const restore = (name: string) =>
       run({ argv: [...restoreAs(name), ...place], env: {}, stdout: output, stderr: output });
+    if (isOwned) {
+      await restore('bob');
+      assert.match(output.mock.calls.join(''), RegExp(`WITAN_RESTORE_BACKUP[^]*${newestId()}`));
+      await reinstall(true, 'alice', newestId());
+    } else await upload((await forge(clusterId('ab'.repeat(32)))).bytes);
     const codes = [await restore('bob'), await restore('carol')];
     expect(codes, output.mock.calls.join('')).toEqual([6, 0]);
   }

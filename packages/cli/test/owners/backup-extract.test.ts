@@ -3,8 +3,9 @@ import { generateKeyPairSync, sign } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { deflateRawSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { clusterId, epoch, generation, sha256Hex, unixMillis } from '@witan/core';
+import { clusterId, epoch, generation, sha256Hex, unixMillis, type Sha256Hex } from '@witan/core';
 import { createRootCertificate, nodeCrypto, randomSerial } from '@witan/keys';
+import { installation, KUBERNETES_MINOR, type InstallSettings } from '@witan/kubernetes';
 import {
   backupPrefix,
   encodeBackupDescription,
@@ -20,6 +21,7 @@ const GUEST = {
   minimumTcb: { bootloader: 1, tee: 0, snp: 1, microcode: 1 },
   measurement: ['cd'.repeat(48)],
 };
+const IMAGE = `registry.example.com/coordinator@sha256:${'1'.repeat(64)}`;
 const CLUSTER = clusterId('ab'.repeat(32));
 /** On Azure, `hostData` is zero. */
 const DIGEST = /"(?:hostData|initData)": "(?!0{64})(\w+)"/;
@@ -51,13 +53,18 @@ async function installAndSave(...options: readonly string[]): Promise<string> {
   const values = ['--reference-values', desk.path('values.json')];
   await must('owner', 'create', '--name', 'alice', '--out', desk.directory);
   const owner = ['--owner', desk.path('alice.pub.pem')];
-  const image = ['--image', `registry.example.com/coordinator@sha256:${'1'.repeat(64)}`];
+  const image = ['--image', IMAGE];
   const hardware = ['--tee', 'snp', '--reference-values-from', guest];
   const yaml = await must('install', ...hardware, ...image, ...values, ...owner, ...options);
   const app = ['-f', await desk.write('app.yaml', APP), '--no-policy'];
   await must('generate', ...app, '--out', desk.path('made'), ...owner, ...values);
   const digest = sha256Hex(DIGEST.exec(await desk.read('values.json'))?.[1] ?? '');
-  const entries = readInitdata(await readFile(desk.path('coordinator-initdata', digest)));
+  await save(digest, await readFile(desk.path('coordinator-initdata', digest)));
+  return yaml;
+}
+
+async function save(digest: Sha256Hex, initdata: Uint8Array): Promise<void> {
+  const entries = readInitdata(initdata);
   const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const validity = { notBefore: unixMillis(1e12), notAfter: unixMillis(2e12) };
   const root = {
@@ -95,7 +102,6 @@ async function installAndSave(...options: readonly string[]): Promise<string> {
     desk.path('shop.backup'),
     backupPrefix(header, (data) => sign('sha256', data, signer)),
   );
-  return yaml;
 }
 
 function extract(...options: readonly string[]): Promise<Said> {
@@ -145,6 +151,34 @@ it('reinstalls Coordinators on Azure whose workloads are all on bare metal', asy
   expect(JSON.parse(await desk.read('out', 'witan-reference-values.json'))).toMatchObject(
     JSON.parse(await desk.read('values.json')) as object,
   );
+});
+
+it('reproduces Coordinators without WITAN_RESTORE_BACKUP, as of version 0.3.0', async () => {
+  await installAndSave();
+  const values = await desk.read('values.json');
+  const { hostData, initdata } = installation({
+    name: 'witan',
+    namespace: 'shop',
+    replicas: 3,
+    tee: 'snp',
+    image: IMAGE,
+    storage: '2Gi',
+    storageClass: undefined,
+    kubernetesMinor: KUBERNETES_MINOR,
+    developmentRoots: [],
+    peers: [],
+    sealing: undefined,
+    simulatedFiles: {},
+    firstOwners: (JSON.parse(values) as InstallSettings).firstOwners,
+    lacksRestoreVariable: true,
+  });
+  const manifest = await desk.read('made', 'manifest.json');
+  const current = DIGEST.exec(values)?.[1] ?? '';
+  await writeFile(desk.path('made', 'manifest.json'), manifest.replaceAll(current, hostData));
+  await save(hostData, initdata);
+  const said = await extract('--unverified');
+  expect(said.code, said.stderr).toBe(0);
+  expect(await desk.read('out', 'coordinators.yaml')).not.toContain('WITAN_RESTORE_BACKUP');
 });
 
 it('asks for the settings that a backup leaves out', async () => {

@@ -1,5 +1,5 @@
 /** Downloads and uploads backup files. */
-import { bytesEqual, type Crypto, type Secret } from '@witan/core';
+import { bytesEqual, type Crypto } from '@witan/core';
 import {
   BACKUP_BYTES_MAX,
   BACKUP_CHUNK_BYTES,
@@ -24,10 +24,8 @@ export interface SavedBackup {
 
 /** Gives an upload precedence over those of callers without a key. */
 export interface RestoreProof {
-  /** That of the backup. */
-  readonly recoveryHeader: Uint8Array;
-  /** One of its shares, as in `ShareSubmission`. */
-  readonly share: Secret;
+  /** SHA-256 of the file's header with its length, followed by four zero bytes. */
+  readonly backupId: Uint8Array;
   /** Detached JWS over `restoreBytes`, for an installation that names its first owners. */
   readonly signatures?: readonly Uint8Array[];
 }
@@ -81,8 +79,7 @@ export async function sendBackup(
   given?: RestoreProof,
 ): Promise<void> {
   const proof = given && {
-    recoveryHeader: given.recoveryHeader,
-    share: given.share.expose(),
+    backupId: given.backupId,
     signatures: [...(given.signatures ?? [])],
   };
   const chunks = Array.from(

@@ -131,6 +131,8 @@ const COORDINATOR_ERRORS = {
     'another backup is being transferred, or the seed has just changed; run the command again',
   BACKUP_NEEDS_MEMORY:
     'the replicas have too little memory for this backup; install them with the expected limit, using --memory',
+  BACKUP_NOT_SIGNED:
+    'no key given to witan install --owner signed the upload; let such an owner restore first, or see docs/operate/backup.md#restore-without-a-first-owner',
   BACKUP_TIMED_OUT: 'the transfer took too long; run the command closer to the cluster',
   NO_RECOVERY_OWNERS:
     'nobody could decrypt a backup; add an owner with the role recovery to the manifest',

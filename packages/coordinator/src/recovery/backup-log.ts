@@ -1,7 +1,7 @@
 /** Presents an uploaded backup to a full recovery, as the log of an earlier incarnation. */
-import { createHash } from 'node:crypto';
-import { bytesEqual, CodedError, incarnationId, type IncarnationId } from '@witan/core';
-import { backupPrefix, NO_TRANSITION, type Backup } from '@witan/manifest';
+import { bytesEqual, CodedError, incarnationId, toHex, type IncarnationId } from '@witan/core';
+import { nodeCrypto } from '@witan/keys';
+import { backupIdOf, NO_TRANSITION, type Backup } from '@witan/manifest';
 import {
   decodeSeeds,
   generationsOfSnapshot,
@@ -20,9 +20,7 @@ export function backupLog(backup: Backup, self: IncarnationId): BackupLog {
   const { floor, term, slots, recoveryHeader } = backup.header;
   const { commitIndex: index, ...position } = floor;
   // Each slot must present this very backup, so that the replicas cannot recover separately.
-  // The ID covers the header and its label, so no upload can pass for another file or a replica.
-  const unsigned = backupPrefix(backup.header, () => new Uint8Array());
-  const incarnation = incarnationId(createHash('sha256').update(unsigned).digest('hex'));
+  const incarnation = incarnationId(toHex(backupIdOf(backup.header, nodeCrypto)));
   const voters = slots.map((slot) => ({ slot, incarnation }));
   const held = { ...position, incarnation, term, index, voters, votersOutgoing: [] };
   return {

@@ -1,24 +1,18 @@
 /** Uploads of backups, which anybody can make. */
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import {
-  clusterId,
-  epoch,
-  generation,
-  incarnationId,
-  Secret,
-  slotName,
-  unixMillis,
-} from '@witan/core';
+import { clusterId, epoch, generation, incarnationId, slotName, unixMillis } from '@witan/core';
 import { dealShares, encodeShare, nodeCrypto, openShare, seedFromBytes, spkiOf } from '@witan/keys';
 import {
   BACKUP_CHUNK_BYTES,
+  backupIdOf,
   backupPrefix,
   encodeRecoveryHeader,
   NO_TRANSITION,
   readBackup,
+  readBackupHeader,
 } from '@witan/manifest';
-import type { BackupLog, RecoveryNotice, Replica } from '@witan/replica';
+import type { BackupLog, Replica } from '@witan/replica';
 import { capacityFor } from '../../src/capacity.ts';
 import { backupLog } from '../../src/recovery/backup-log.ts';
 import { PendingRestore } from '../../src/recovery/pending-restore.ts';
@@ -27,14 +21,12 @@ import type { ServiceContext } from '../../src/services/context.ts';
 
 const STATE_BYTES_MAX = 512 * 1024 * 1024;
 const self = incarnationId('5e'.repeat(32));
-const peers = { recover: () => Promise.reject(new Error('unreachable')) };
 const state = Buffer.from('any bytes, such as the public key of a replica');
 const stateSha256 = createHash('sha256').update(state).digest();
 
 const owner = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
 const [own, other] = [await deal(), await deal()];
 
-/** @returns a maker of proofs, because the service wipes each */
 async function deal() {
   const header = await dealShares({
     seed: seedFromBytes(new Uint8Array(32).fill(1)),
@@ -44,10 +36,10 @@ async function deal() {
     owners: [spkiOf(owner)],
   });
   const share = await openShare(header.shares[0]?.jwe ?? '', owner);
-  return () => ({
+  return {
     recoveryHeader: encodeRecoveryHeader(header),
-    share: encodeShare(share).expose(),
-  });
+    share: encodeShare(share),
+  };
 }
 
 /** A backup of `state` under a new key. */
@@ -68,7 +60,7 @@ function prefixOf(stateBytes: number, digest: Uint8Array): Uint8Array {
     term: 1,
     timeMs: unixMillis(0),
     slots: [slotName('witan-0')],
-    recoveryHeader: own().recoveryHeader,
+    recoveryHeader: own.recoveryHeader,
     historyPublicKey: publicKey.export({ type: 'spki', format: 'der' }),
     stateBytes,
     stateSha256: digest,
@@ -76,6 +68,10 @@ function prefixOf(stateBytes: number, digest: Uint8Array): Uint8Array {
   const signer = (bytes: Uint8Array): Buffer =>
     sign('sha256', bytes, { key: privateKey, dsaEncoding: 'ieee-p1363' });
   return backupPrefix(header, signer);
+}
+
+function proofOf(start: Uint8Array): object {
+  return { backupId: backupIdOf(readBackupHeader(start, nodeCrypto), nodeCrypto), signatures: [] };
 }
 
 function idOf(file: Uint8Array): string {
@@ -92,21 +88,34 @@ describe('an uploaded backup', () => {
   });
 
   /** The service of an empty replica. An upload is `start`, followed by zeros. */
-  function emptyReplica(limitBytes = 0) {
+  function emptyReplica(limitBytes = 0, firstOwners?: object, allowed?: string) {
     const restored: BackupLog[] = [];
     const replica = {
       isEmpty: true,
       mayRestore: (): boolean => true,
       peerStatus: () => ({ self: { incarnation: self } }),
+      recoveryProgress: (): object | undefined => undefined,
+      submitShare: vi.fn<() => number>(() => restored.length),
       restore: (backup: BackupLog) => restored.push(backup),
     };
-    const restore = new PendingRestore(replica as unknown as Replica, peers, false);
+    const restore = new PendingRestore(
+      replica as unknown as Replica,
+      firstOwners !== undefined,
+      allowed,
+    );
     onTestFinished(() => restore.drop());
-    const context = { replica, restore, capacity: capacityFor(limitBytes), crypto: nodeCrypto };
+    const context = {
+      replica,
+      restore,
+      capacity: capacityFor(limitBytes),
+      crypto: nodeCrypto,
+      firstOwners,
+    };
     const { methods } = backupService(context as unknown as ServiceContext);
     const method = methods.find((one) => one.method.localName === 'restoreBackup');
     const handle = method?.handle as (all: unknown) => Promise<unknown>;
-    const upload = async (start: Uint8Array, zeros = 0, proof?: object) => {
+    const upload = async (start: Uint8Array, zeros = 0, prove?: typeof proofOf) => {
+      const proof = prove?.(start);
       let chunks = 0;
       async function* requests(): AsyncGenerator<object> {
         const chunk = await Promise.resolve(new Uint8Array(BACKUP_CHUNK_BYTES));
@@ -123,22 +132,22 @@ describe('an uploaded backup', () => {
       );
       return { code, chunks };
     };
-    return { restored, upload, replica, handle };
+    return { restored, upload, replica, handle, restore };
   }
 
   it('keeps no reference to its messages, which can be padded to any size (I10)', async () => {
     const { restored, upload } = emptyReplica();
-    await upload(selfSigned(), 0, own());
+    await upload(selfSigned(), 0, proofOf);
     expect(restored).toHaveLength(1);
   });
 
   /** Begins the largest upload. @returns a function that sends another chunk */
-  async function stall(handle: (all: unknown) => Promise<unknown>, proof?: object) {
+  async function stall(handle: (all: unknown) => Promise<unknown>, prove?: typeof proofOf) {
     const [begun, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     async function* requests(): AsyncGenerator<object> {
       const chunk = new Uint8Array(BACKUP_CHUNK_BYTES);
       chunk.set(prefixOf(STATE_BYTES_MAX, stateSha256));
-      yield { chunk, proof };
+      yield { chunk, proof: prove?.(chunk) };
       begun.resolve();
       await resumed.promise;
       yield { chunk };
@@ -157,7 +166,7 @@ describe('an uploaded backup', () => {
     expect(await upload(selfSigned())).toMatchObject({ code: 'ok' });
     await expect(resume()).rejects.toMatchObject({ code: 'BACKUP_BUSY' });
     expect(restored).toEqual([]);
-    await upload(selfSigned(), 0, own());
+    await upload(selfSigned(), 0, proofOf);
     expect(restored).toHaveLength(1);
   });
 
@@ -165,7 +174,7 @@ describe('an uploaded backup', () => {
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());
     const { upload, replica, handle } = emptyReplica();
-    const resume = await stall(handle, own());
+    const resume = await stall(handle, proofOf);
     await vi.advanceTimersByTimeAsync(500_000);
     expect(await upload(selfSigned())).toMatchObject({ code: 'BACKUP_BUSY' });
     replica.isEmpty = false;
@@ -178,40 +187,43 @@ describe('an uploaded backup', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it('is refused with the proof or the share of another backup', async () => {
-    const { upload } = emptyReplica();
-    expect((await upload(selfSigned(), 0, other())).code).toBe('BACKUP_INVALID');
-    const mixed = { ...own(), share: other().share };
-    expect((await upload(selfSigned(), 0, mixed)).code).toMatch(/^KEYS_SHARE_/);
+  it('is refused with the proof of another backup', async () => {
+    const { code } = await emptyReplica().upload(selfSigned(), 0, () => proofOf(selfSigned()));
+    expect(code).toBe('BACKUP_INVALID');
   });
 
-  it('keeps its shares for twins at which it waits too (I12)', () => {
-    const replica = {
-      ...emptyReplica().replica,
-      tryBackup: () => ({ code: 'SEED_UNCONFIRMED' }),
-      mayTryShares: (peer: string) => peer === 'twin',
-    };
-    const restore = new PendingRestore(replica as unknown as Replica, peers, true);
-    const backup = backupLog(readBackup(selfSigned(), nodeCrypto), self);
-    const submission = { share: new Secret(own().share), floor: undefined, acceptMissing: [] };
-    restore.offer(backup, 0);
-    restore.submitShare(submission);
-    const twin = { self: { incarnation: 'twin' }, held: [backup.claim.held] };
-    const ask = (change = {}) =>
-      restore.answer({ ...twin, ...change } as unknown as RecoveryNotice)?.shares;
-    expect(ask({ self: { incarnation: 'other' } })).toBeUndefined();
-    expect(ask({ held: [{ incarnation: self }] })).toBeUndefined();
-    expect(ask({ boundTo: 'other' })).toBeUndefined();
-    replica.mayRestore = () => false;
-    expect(ask()).toBeUndefined();
-    replica.mayRestore = () => true;
-    expect(ask()).toHaveLength(1);
-    restore.submitShare({ ...submission, noForwarding: true });
-    expect(ask()).toBeUndefined();
-    Object.assign(replica, { isEmpty: false, mayRestore: () => false });
+  it('binds the replica before that gets the first share (I12)', async () => {
+    const { upload, restore, restored, replica } = emptyReplica();
+    const submit = ({ share }: typeof own) =>
+      restore.submitShare({ share, floor: undefined, acceptMissing: [] });
+    await upload(selfSigned());
+    expect(() => submit(other)).toThrow(/share/);
+    expect(restored).toEqual([]);
+    submit(own);
+    expect(replica.submitShare).toHaveNthReturnedWith(1, 1);
+  });
+
+  it.for(['the host', 'a peer'])('needs a signature unless %s names it (I12)', async (who) => {
+    const file = selfSigned();
+    const allowed = who === 'the host' ? idOf(file) : undefined;
+    const { upload, restore, restored, replica } = emptyReplica(0, { owners: [] }, allowed);
+    if (who === 'a peer') replica.recoveryProgress = () => ({ best: { incarnation: idOf(file) } });
+    for (const prove of [undefined, proofOf, () => proofOf(file)])
+      expect((await upload(selfSigned(), 0, prove)).code).toBe('BACKUP_NOT_SIGNED');
     expect(restore.isWaiting).toBe(false);
-    replica.mayRestore = () => true;
-    expect(restore.isWaiting).toBe(false);
+    await upload(file);
+    expect(restored).toHaveLength(1);
+  });
+
+  it('is not displaced when a further owner sends it', async () => {
+    const file = selfSigned();
+    const { upload, handle } = emptyReplica(0, { owners: [] }, idOf(file));
+    await upload(file);
+    async function* requests(): AsyncGenerator<object> {
+      yield { chunk: file, proof: proofOf(file) };
+      await upload(selfSigned());
+    }
+    await expect(handle(requests())).resolves.toEqual({});
   });
 
   it('names the memory limit that it needs (I10)', async () => {
@@ -242,7 +254,7 @@ describe('an uploaded backup', () => {
       const prefix = prefixOf(STATE_BYTES_MAX, hash.digest());
       const { restored, upload } = emptyReplica();
       const before = process.memoryUsage().arrayBuffers;
-      expect(await upload(prefix, STATE_BYTES_MAX, own())).toMatchObject({ code: 'ok' });
+      expect(await upload(prefix, STATE_BYTES_MAX, proofOf)).toMatchObject({ code: 'ok' });
       expect(await upload(prefix, STATE_BYTES_MAX)).toMatchObject({ code: 'ok' });
       expect(await upload(prefixOf(STATE_BYTES_MAX, stateSha256), STATE_BYTES_MAX)).toEqual({
         code: 'REPLICA_NOT_EMPTY',

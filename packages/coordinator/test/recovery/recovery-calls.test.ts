@@ -78,12 +78,7 @@ async function pair(
       return { accepted: true, code: '' };
     },
   };
-  const restore = { answer: () => undefined };
-  const context = {
-    replica,
-    restore,
-    network: { heardFrom: () => undefined },
-  } as unknown as ServiceContext;
+  const context = { replica, network: { heardFrom: () => undefined } } as unknown as ServiceContext;
   const none = (): Promise<object> => Promise.resolve({});
   const unused = {
     greet: none,

@@ -16,6 +16,7 @@ import {
   credentials,
   dataClaims,
   networkVariables,
+  restoreVariables,
   riskVariables,
   statefulSet,
   unmeasuredStatefulSet,
@@ -34,6 +35,7 @@ const SHARED: Omit<InstallSettings, 'name' | 'tee' | 'kubernetesMinor' | 'image'
   peers: [],
   sealing: undefined,
   network: undefined,
+  firstOwners: undefined,
   simulatedFiles: {},
 };
 
@@ -92,6 +94,7 @@ export function ownFiles(settings: InstallSettings): Files {
     ...riskVariables(settings),
     ...keyBrokerVariables(settings),
     ...networkVariables(settings),
+    ...restoreVariables(settings),
   ];
   const added = {
     ...(isSimulated && { 'secret.yaml': toYaml(simulatedSecret(settings)) }),

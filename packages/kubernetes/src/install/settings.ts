@@ -69,6 +69,8 @@ export interface InstallSettings {
   readonly peers: readonly unknown[];
   /** Owners who must approve the first manifest; absent: anyone may set it (I12). */
   readonly firstOwners?: FirstOwnersJson | undefined;
+  /** Reproduces an installation of version 0.3.0. */
+  readonly lacksRestoreVariable?: boolean;
   /** The sealing provider that wraps the seed for auto-unseal, as written in initdata. */
   readonly sealing: Fields | undefined;
   /** The floor keeper that stores the cluster's checkpoint, as written in initdata; optional. */

@@ -310,6 +310,17 @@ export function networkVariables({
   }).flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]));
 }
 
+/** From a Secret, because the guest policy would fix the value of a ConfigMap. */
+export function restoreVariables({
+  name,
+  firstOwners,
+  lacksRestoreVariable,
+}: Pick<InstallSettings, 'name' | 'firstOwners' | 'lacksRestoreVariable'>): readonly Fields[] {
+  if (firstOwners === undefined || lacksRestoreVariable === true) return [];
+  const secretKeyRef = { name: `${name}-restore`, key: 'backup', optional: true };
+  return [{ name: 'WITAN_RESTORE_BACKUP', valueFrom: { secretKeyRef } }];
+}
+
 /** Spreads replicas across hosts if that helps; a laptop may have only one schedulable node. */
 function spreads(settings: Described): readonly Fields[] {
   const spread = (topologyKey: string, whenUnsatisfiable: string): Fields => ({
@@ -347,6 +358,7 @@ function container(settings: Described): Fields {
       ...riskVariables(settings),
       ...keyBrokerVariables(settings),
       ...networkVariables(settings),
+      ...restoreVariables(settings),
       { name: 'WITAN_SLOT', valueFrom: { fieldRef: fieldRef('metadata.name') } },
       { name: 'WITAN_LISTEN', value: `0.0.0.0:${GRPC_PORT}` },
       { name: 'WITAN_OPERATORS', value: `0.0.0.0:${OPERATORS_PORT}` },

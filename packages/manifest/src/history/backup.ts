@@ -55,9 +55,15 @@ export function isLossName(name: string): boolean {
   return /^(after-[0-9]+-[0-9]+-[0-9a-f]+|through-epoch-[0-9]+)$/.test(name);
 }
 
-/** What a first owner signs to upload a backup with this recovery header. */
-export function restoreBytes(recoveryHeader: Uint8Array): Uint8Array {
-  return new CanonicalWriter().text('witan/restore/v1').bytes(recoveryHeader).finish();
+/** It covers the header and its label, so no upload can pass for another file or a replica. */
+export function backupIdOf(header: BackupHeader, crypto: Crypto): Uint8Array {
+  const unsigned = backupPrefix(header, () => new Uint8Array());
+  return crypto.hash('sha256', unsigned);
+}
+
+/** What a first owner signs to upload a backup. */
+export function restoreBytes(backupId: Uint8Array): Uint8Array {
+  return new CanonicalWriter().text('witan/restore/v1').bytes(backupId).finish();
 }
 
 /** The public part of a backup. */

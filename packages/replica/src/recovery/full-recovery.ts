@@ -52,7 +52,6 @@ import { NextManifests, type NextManifest, type SetManifest } from './next-manif
 import type {
   BackupLog,
   OpenedLog,
-  PossibleSeed,
   RecoveryCalls,
   RecoveryCustody,
   RecoveryNotice,
@@ -132,13 +131,6 @@ export class FullRecovery {
   holdBackup(backup: BackupLog): void {
     if (!this.#logs.takeBackup(backup)) throw new ReplicaError('REPLICA_NOT_EMPTY');
     this.#options.onChange();
-  }
-
-  /** Why this seed would not restore a backup here; undefined if it would. Changes nothing. */
-  tryBackup(backup: BackupLog, seed: PossibleSeed): RecoveryObstacle | undefined {
-    const log = this.#logs.tryBackup(backup, seed);
-    if (log === undefined) return { code: 'SEED_UNCONFIRMED' };
-    return this.#options.recovery.isForeign?.(log.machine) === true ? FOREIGN : undefined;
   }
 
   /** Asks a peer whether it is recovering this backup. */

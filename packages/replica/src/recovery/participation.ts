@@ -12,13 +12,7 @@ import { ReplicaError } from '../errors.ts';
 import type { ClusterInstance } from '../identity.ts';
 import type { SeedBundle } from '../seeds/seed-chain.ts';
 import { FullRecovery, type FullRecoveryOptions } from './full-recovery.ts';
-import type {
-  BackupLog,
-  OpenedLog,
-  PossibleSeed,
-  RecoveryNotice,
-  ShareSubmission,
-} from './ports.ts';
+import type { BackupLog, OpenedLog, RecoveryNotice, ShareSubmission } from './ports.ts';
 import type { RecoveryProgress } from './progress.ts';
 
 /** The view of a cluster that may need recovery. */
@@ -98,10 +92,6 @@ export class RecoveryParticipation {
   isRestoring({ claim }: BackupLog): boolean {
     if (this.#recovery.hasBackup) return true;
     return this.#recovery.progress().best?.incarnation === claim.held.incarnation;
-  }
-
-  tryBackup(backup: BackupLog, seed: PossibleSeed): RecoveryProgress['obstacle'] {
-    return this.#recovery.tryBackup(backup, seed);
   }
 
   async isRestoredByPeer(backup: BackupLog, peers: Iterable<PeerStatus>): Promise<boolean> {

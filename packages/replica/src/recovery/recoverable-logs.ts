@@ -131,12 +131,6 @@ export class RecoverableLogs {
     return true;
   }
 
-  /** Decrypts a backup, and keeps neither it nor the seed. */
-  tryBackup(backup: BackupLog, { seed, clusterId }: PossibleSeed): RecoverableLog | undefined {
-    const log = backup.open(unnumbered(this.#options.crypto, seed, clusterId));
-    return log && this.#replay([log], clusterId, this.#options)[0];
-  }
-
   /** The states to report: decrypted if possible, otherwise from the disks' unverified metadata. */
   held(): readonly LogExtent[] {
     if (this.seed !== undefined) return this.#all().map(({ held }) => held);
@@ -245,7 +239,8 @@ export class RecoverableLogs {
   }
 
   async #read(seed: SeedBundle, clusterId: ClusterId): Promise<readonly RecoverableLog[]> {
-    const disks = await this.#options.recovery.disks.open(seed);
+    const { recovery: ports, onEvent, crypto } = this.#options;
+    const disks = await ports.disks.open(seed);
     const backup = this.#backup?.open(seed);
     const former = backup === undefined ? disks : [...disks, backup];
     const options = {
@@ -254,15 +249,6 @@ export class RecoverableLogs {
         this.#learnHeader(machine);
       },
     };
-    return this.#replay(former, clusterId, options);
-  }
-
-  #replay(
-    former: readonly OpenedLog[],
-    clusterId: ClusterId,
-    options: Parameters<typeof replayFormerLog>[1],
-  ): readonly RecoverableLog[] {
-    const { onEvent, crypto } = this.#options;
     return former
       .filter((log) => log.clusterId === clusterId)
       .flatMap((log) => {

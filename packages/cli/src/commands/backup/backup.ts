@@ -1,8 +1,9 @@
 /** `witan backup save`, `verify` and `restore`. */
 import type { PinnedDeployment } from '@witan/client';
 import { CodedError, describeError, toHex } from '@witan/core';
-import { encodeShare, type RecoveryShare } from '@witan/keys';
+import { nodeCrypto, type RecoveryShare } from '@witan/keys';
 import {
+  backupIdOf,
   changesAfter,
   decodeRecoveryHeaderUnverified,
   type BackupHeader,
@@ -135,7 +136,7 @@ export async function restoreBackup(
     state: { transitionHash, manifest: restored },
     send: async (manifest) => {
       const next = await check(manifest);
-      await upload(context, options, manifest, backup, given);
+      await upload(context, options, manifest, backup);
       return next;
     },
   });
@@ -174,18 +175,16 @@ async function upload(
   context: CommandContext,
   options: RestoreOptions,
   { coordinators }: ValidatedManifest,
-  { file, header: { recoveryHeader } }: BackupFile,
-  { shares: [first] }: GivenShares,
+  { file, header }: BackupFile,
 ): Promise<void> {
-  const signatures = await signUpload(context, options, recoveryHeader);
+  const backupId = backupIdOf(header, nodeCrypto);
+  const signatures = await signUpload(context, options, backupId);
   // A new installation has a cluster ID of its own, and the state is encrypted.
   const client = await connect(context, options, coordinators, {});
-  const share = first && encodeShare(first);
   try {
-    await client.restoreBackup(file, share && { recoveryHeader, share, signatures });
+    await client.restoreBackup(file, { backupId, signatures });
     context.printer.note('Uploaded the backup to all replicas.\n');
   } finally {
-    share?.wipe();
     client.close();
   }
 }

@@ -97,9 +97,10 @@ async function reinstall(
     // Version 0.3.0 did not block plain HTTP for `jwtUrl`.
     ...(resolved.settings.blocksHttp === true ? [{ containerRuntime, blocksHttp: false }] : []),
   ]);
+  const lacksRestoreVariable = !entryOf(contents, POLICY_ENTRY)?.includes('WITAN_RESTORE_BACKUP');
   const made = variants
     .map((variant) => {
-      const settings = { ...resolved.settings, peers, ...variant };
+      const settings = { ...resolved.settings, peers, lacksRestoreVariable, ...variant };
       return { settings, installation: installation(settings), replaced: [] };
     })
     .find((one) => one.installation.hostData === contents.initdataDigest);

@@ -10,9 +10,9 @@ import type { RecoverOptions } from '../recovery/recover.ts';
 export async function signUpload(
   context: CommandContext,
   { key: paths = [], ownerKey = [] }: RecoverOptions,
-  recoveryHeader: Uint8Array,
+  backupId: Uint8Array,
 ): Promise<readonly Uint8Array[]> {
-  const content = restoreBytes(recoveryHeader);
+  const content = restoreBytes(backupId);
   const signatures: Uint8Array[] = [];
   for (const path of paths) {
     const key = await readShareKey(context, path);

@@ -1,12 +1,12 @@
-/** Receives one upload at a time (I10). A new one displaces it, unless it has a lower rank. */
-import { bytesEqual } from '@witan/core';
+/** Receives one upload at a time (I10). A new one displaces it, unless only the old is proven. */
+import { toHex } from '@witan/core';
 import { readBackup, type Backup, type BackupHeader } from '@witan/manifest';
 import type { RestoreBackupRequest, RestoreProof } from '@witan/protocol';
 import { ReplicaError, type BackupLog } from '@witan/replica';
 import { PublicError } from '@witan/transport';
 import { gibToRestore } from '../../capacity.ts';
 import { backupLog } from '../../recovery/backup-log.ts';
-import { rankOf, type Rank } from '../../recovery/restore-proof.ts';
+import { isValidProof } from '../../recovery/restore-proof.ts';
 import type { ServiceContext } from '../context.ts';
 import { BackupUpload } from './backup-upload.ts';
 
@@ -14,7 +14,7 @@ import { BackupUpload } from './backup-upload.ts';
 const UPLOAD_CHECK_MS = 1_000;
 
 interface Transfer {
-  readonly rank: Rank;
+  readonly isProven: boolean;
   /** All of its memory. */
   readonly parts: Uint8Array[];
   readonly upload: BackupUpload;
@@ -32,16 +32,22 @@ export class BackupReceiver {
   async receive(requests: AsyncIterable<RestoreBackupRequest>): Promise<void> {
     const { replica, restore, crypto } = this.#context;
     let transfer: Transfer | undefined;
+    let isKnown = false;
     // A stalled upload must give up its memory once the replica needs that for a state of its own.
     const timer = setInterval(() => replica.isEmpty || this.#end(transfer), UPLOAD_CHECK_MS);
     try {
       for await (const { chunk, proof } of requests) {
+        // A further owner's upload needs no memory, so nobody can displace it.
+        isKnown ||= proof !== undefined && restore.hasBegun(idIn(proof));
+        if (isKnown) continue;
         transfer = this.#proceed(transfer, proof);
         transfer.upload.add(chunk);
       }
+      if (isKnown) return;
       transfer = this.#proceed(transfer);
       const file = transfer.upload.file();
-      if (file !== undefined) restore.offer(this.#logOf(readBackup(file, crypto)), transfer.rank);
+      if (file !== undefined)
+        restore.offer(this.#logOf(readBackup(file, crypto)), transfer.isProven);
     } finally {
       clearInterval(timer);
       this.#end(transfer);
@@ -57,20 +63,21 @@ export class BackupReceiver {
 
   #begin(proof: RestoreProof | undefined): Transfer {
     const { firstOwners, crypto } = this.#context;
-    const rank = rankOf(proof, firstOwners, crypto);
-    if (this.#current !== undefined && rank < this.#current.rank) throw busy();
+    const isProven = proof !== undefined && isValidProof(proof, firstOwners, crypto);
+    if (this.#current?.isProven === true && !isProven) throw busy();
     this.#end(this.#current);
-    const proven = proof && crypto.hash('sha256', proof.recoveryHeader);
+    const proven = isProven ? idIn(proof) : undefined;
     const parts: Uint8Array[] = [];
-    const upload = new BackupUpload(parts, crypto, (header) => this.#admit(header, rank, proven));
-    this.#current = { rank, parts, upload };
+    const upload = new BackupUpload(parts, crypto, (header) => this.#admit(header, proven));
+    this.#current = { isProven, parts, upload };
     return this.#current;
   }
 
-  /** @param proven the digest of the recovery header that the proof is for */
-  #admit(header: BackupHeader, rank: Rank, proven: Uint8Array | undefined): boolean {
-    const { capacity, restore, crypto } = this.#context;
-    if (proven !== undefined && !bytesEqual(proven, crypto.hash('sha256', header.recoveryHeader))) {
+  /** @param proven the ID in a valid proof */
+  #admit(header: BackupHeader, proven: string | undefined): boolean {
+    const { capacity, restore } = this.#context;
+    const backup = this.#logOf({ header, state: new Uint8Array() });
+    if (proven !== undefined && proven !== backup.claim.held.incarnation) {
       const fields = { expected: 'a proof for this backup', found: 'one for another' };
       throw new PublicError('INVALID_ARGUMENT', 'BACKUP_INVALID', 'invalid upload', fields);
     }
@@ -80,7 +87,7 @@ export class BackupReceiver {
         found: `${Math.floor(capacity.limitBytes / 2 ** 20)}Mi`,
       });
     }
-    return restore.admit(this.#logOf({ header, state: new Uint8Array() }), rank);
+    return restore.admit(backup, proven !== undefined);
   }
 
   #logOf(backup: Backup): BackupLog {
@@ -91,6 +98,10 @@ export class BackupReceiver {
     transfer?.parts.splice(0);
     if (this.#current === transfer) this.#current = undefined;
   }
+}
+
+function idIn({ backupId }: RestoreProof): string {
+  return toHex(backupId.subarray(0, 32));
 }
 
 function busy(): PublicError {

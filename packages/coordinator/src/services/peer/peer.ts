@@ -114,7 +114,7 @@ export function recoveryCalls(
       const notice = noticeFromWire(request.notice);
       if (notice.self.incarnation !== peer.spkiSha256) throw notYourself();
       context.network.heardFrom(notice.self.slot);
-      const answer = context.restore.answer(notice) ?? (await noticed(context, notice));
+      const answer = await noticed(context, notice);
       // A listed peer may send secrets, but receives them only once a manifest has accepted it.
       const told = isListed(peer.claims) ? withoutSecrets(answer) : answer;
       return { notice: noticeToWire(told) };

@@ -129,23 +129,16 @@ export declare const RestoreBackupRequestSchema: GenMessage<RestoreBackupRequest
  */
 export declare type RestoreProof = Message<"witan.user.v1.RestoreProof"> & {
   /**
-   * The recovery header in the file.
+   * SHA-256 of the file's header with its length, followed by four zero bytes.
    *
-   * @generated from field: bytes recovery_header = 1;
+   * @generated from field: bytes backup_id = 1;
    */
-  recoveryHeader: Uint8Array;
+  backupId: Uint8Array;
 
   /**
-   * A decrypted share of that header. It is checked and discarded.
+   * Detached JWS over the label `witan/restore/v1` and that ID. Those of first owners count.
    *
-   * @generated from field: bytes share = 2;
-   */
-  share: Uint8Array;
-
-  /**
-   * Detached JWS over the label `witan/restore/v1` and that header. Those of first owners count.
-   *
-   * @generated from field: repeated bytes signatures = 3;
+   * @generated from field: repeated bytes signatures = 2;
    */
   signatures: Uint8Array[];
 };
