@@ -2,7 +2,7 @@
 import type { Deployment } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import { CliError } from '../errors.ts';
-import { isSigningCommand } from './command-name.ts';
+import { isSigningCommand, keyName } from './command-name.ts';
 import type { Signer } from './signer.ts';
 
 /** @throws CliError CLI_KEY_ONLY_SIGNS if a recovery comes to need a signing command's share */
@@ -18,6 +18,19 @@ export function refuseUnreadableShares(
   const expected = 'recovery shares for other keys: --no-shares with --recovery-owner FILE';
   const found = `the role recovery for ${names.join(', ')}`;
   throw new CliError('CLI_KEY_ONLY_SIGNS', { fields: { expected, found } });
+}
+
+/** Says why a key must be kept, unless a signing command has it. */
+export function adviceOnKey(
+  { source, fingerprint }: Pick<Signer, 'source' | 'fingerprint'>,
+  { owners }: ValidatedManifest,
+): string {
+  if (isSigningCommand(source)) return '';
+  const hasShare = owners.some(
+    (one) => one.fingerprint === fingerprint && one.roles.includes('recovery'),
+  );
+  const share = hasShare ? ' and decrypts its share' : '';
+  return `Keep ${keyName(source)}: it approves changes${share}.\n`;
 }
 
 /** The share holders behind signing commands, if the others are too few for a recovery. */

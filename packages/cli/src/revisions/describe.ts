@@ -54,8 +54,13 @@ export function describeInherited(before: Draft | undefined, after: Draft): read
   ];
 }
 
+/** The differences in the cluster and owners that pods trust, which later upgrades inherit. */
+export function describeBindingChange(before: object, after: object): readonly string[] {
+  return differences('Pod binding', assignments(before, []), assignments(after, []));
+}
+
 /** A record has the whole key of a reader, but people compare fingerprints. */
-function optionText(option: string): string {
+export function optionText(option: string): string {
   return option.replace(/(?<=^--log-reader=).+/s, fingerprintOf);
 }
 

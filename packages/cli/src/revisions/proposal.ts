@@ -1,20 +1,19 @@
 /** Shows the records of a proposed manifest to the other owners, who have none of its files. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ValidatedManifest } from '@witan/manifest';
-import { withRevisions } from '../applications/merge.ts';
-import { overlapOf } from '../applications/overlap.ts';
-import { contentsOf, partOf } from '../applications/parts.ts';
 import type { Plan } from '../applications/plan.ts';
 import { CliError } from '../errors.ts';
 import type { Reader } from '../approvals/read-values.ts';
 import { isWellFormed, readRevisions } from './deployed.ts';
 import {
+  describeBindingChange,
   describeInherited,
   describeRendering,
   describeRevision,
   describeValues,
 } from './describe.ts';
 import type { Revision } from './revision.ts';
+import { isInManifest } from './store.ts';
 
 const UNREAD =
   'Warning: the change has revision records, which set held values. They are shown only to an ' +
@@ -46,11 +45,15 @@ export async function withRecords(reader: Reader, plan: Plan): Promise<Plan> {
     }
     // Owners have not seen what deployers changed since their own last revision.
     const seen = before.inherited.current;
+    const next = after.inherited.current;
+    if (seen && !next) throw refusal(seen, 'of the owners is dropped, and none replaces it');
+    if (before.distrustsDeployers)
+      advice.push(...describeBindingChange(await before.binding(seen), await after.binding(next)));
     const base = seen && { ...seen, secrets: before.current?.secrets ?? seen.secrets };
     const shown = after.all.filter(
       (one) =>
         (one === after.current && !isIn([before.current], one)) ||
-        (one === after.inherited.current && !isIn([seen], one)) ||
+        (one === next && !isIn([seen], one)) ||
         added.includes(one) ||
         (isIn(after.accepted, one) && !isIn(before.accepted, one)),
     );
@@ -70,13 +73,7 @@ export async function withRecords(reader: Reader, plan: Plan): Promise<Plan> {
 
 /** A rollback signs the entries of a record, so signers must have seen them in a manifest. */
 function refuseHidden(manifests: readonly ValidatedManifest[], revision: Revision): void {
-  const { application, part } = revision;
-  const isShown = (manifest: ValidatedManifest): boolean => {
-    const list = contentsOf(manifest).applications.get(application);
-    const both = overlapOf(part, partOf(manifest, application));
-    return withRevisions(manifest, application, { part: both, list }) === manifest;
-  };
-  if (manifests.some(isShown)) return;
+  if (manifests.some((one) => isInManifest(one, revision))) return;
   throw refusal(revision, 'has pods or rules that the proposed manifest does not show');
 }
 

@@ -22,7 +22,7 @@ export async function renderingOf(
   revisions: Revisions,
   revision: Revision | undefined,
 ): Promise<RecordedRendering | undefined> {
-  const bytes = revision && (await revisions.files([revision], RENDERING_FILE)).get(RENDERING_FILE);
+  const bytes = revision && (await revisions.files(revision, RENDERING_FILE)).get(RENDERING_FILE);
   return (
     bytes &&
     readJson(bytes, (field) => {

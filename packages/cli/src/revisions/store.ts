@@ -10,9 +10,12 @@ import {
   SECRET_SALT_BYTES,
 } from '@witan/manifest';
 import type { Attachments, HeldValue, ValidatedManifest } from '@witan/manifest';
-import { contentsOf, type RevisionList } from '../applications/parts.ts';
+import { withRevisions } from '../applications/merge.ts';
+import { overlapOf } from '../applications/overlap.ts';
+import { contentsOf, initdataIn, partOf, type RevisionList } from '../applications/parts.ts';
 import { CliError } from '../errors.ts';
 import { parseStored } from '../manifests/manifest-file.ts';
+import type { Binding } from '../protections/binding.ts';
 import { documentsOf, type Documents } from '../protections/documents.ts';
 import { fetchDocuments, type Reader } from '../approvals/read-values.ts';
 import {
@@ -35,6 +38,8 @@ export const RENDERING_FILE = 'rendering';
 const SUCCESSFUL_KEPT = 10;
 /** A failed revision may have generated a password that is in use. */
 const FAILED_KEPT = 5;
+/** Any number of a record's files can name the same compressed chunk. */
+const FILES_BYTES_MAX = 256 * 1024 * 1024;
 
 /** The application whose deploy key is among the signers. */
 export function deployedBy(
@@ -42,6 +47,13 @@ export function deployedBy(
   signers: Reader['signers'],
 ): string | undefined {
   return signers.flatMap((one) => deployerOf(manifest, one.fingerprint) ?? [])[0]?.application;
+}
+
+/** Whether a manifest has all pods and rules of a revision. */
+export function isInManifest(manifest: ValidatedManifest, { application, part }: Draft): boolean {
+  const list = contentsOf(manifest).applications.get(application);
+  const both = overlapOf(part, partOf(manifest, application));
+  return withRevisions(manifest, application, { part: both, list }) === manifest;
 }
 
 export class Revisions {
@@ -136,12 +148,18 @@ export class Revisions {
 
   /**
    * Whether the reader builds on a revision without asking. A deployer can also make an outdated
-   * record of the owners current, so owners trust their last one and the one that it replaces.
+   * record of the owners current, so owners trust their last one and the one that it replaces,
+   * unless that is current without its pods and rules.
    */
   isTrusted({ digest }: Pick<Revision, 'digest'>): boolean {
     if (!this.distrustsDeployers) return true;
     const [last, previous] = this.approved;
-    return digest === last?.digest || (digest === previous?.digest && digest === last?.base);
+    if (digest === last?.digest) return true;
+    if (digest !== previous?.digest || digest !== last?.base) return false;
+    const manifest = this.reader?.deployment.manifest;
+    return (
+      previous !== this.current || (manifest !== undefined && isInManifest(manifest, previous))
+    );
   }
 
   /** Lists a revision as the owners'. The Coordinators then require their signatures. */
@@ -203,20 +221,41 @@ export class Revisions {
     }
   }
 
-  /** The files of these revisions whose names have the prefix. */
+  /** The files whose names have the prefix. @throws CliError CLI_REVISION_UNREADABLE */
   async files(
-    revisions: readonly Revision[],
+    { files, digest: path }: Revision,
     prefix: string,
   ): Promise<ReadonlyMap<string, Uint8Array>> {
-    const wanted = new Map(
-      revisions.flatMap(({ files }) => [...files].filter(([name]) => name.startsWith(prefix))),
+    const wanted = [...files].filter(([name]) => name.startsWith(prefix));
+    await this.#fetch(wanted.flatMap(([, digests]) => digests));
+    let total = 0;
+    return new Map(
+      wanted.map(([name, digests]) => {
+        const bytes = unpack(digests, this.#chunks);
+        total += bytes.length;
+        if (total <= FILES_BYTES_MAX) return [name, bytes];
+        const fields = { path, expected: `files of at most ${FILES_BYTES_MAX} bytes` };
+        throw new CliError('CLI_REVISION_UNREADABLE', { fields });
+      }),
     );
-    await this.#fetch([...wanted.values()].flat());
-    return new Map([...wanted].map(([name, digests]) => [name, unpack(digests, this.#chunks)]));
   }
 
+  /** Reads each record separately, so that one cannot hide another's file with the same name. */
   async initdata(revisions: readonly Revision[]): Promise<Documents> {
-    return documentsOf([...(await this.files(revisions, INITDATA_FILE)).values()]);
+    const found: Documents[] = [];
+    for (const one of new Set(revisions))
+      found.push(documentsOf([...(await this.files(one, INITDATA_FILE)).values()]));
+    return new Map(found.flatMap((one) => [...one]));
+  }
+
+  /** The binding that later pods inherit from a revision. */
+  async binding(revision: Revision | undefined): Promise<Binding['json']> {
+    if (revision === undefined) return {};
+    const documents = await this.initdata([revision]);
+    const bindings = [...revision.part.workloads.values()]
+      .flatMap((one) => one.referenceValues)
+      .map((one) => documents.get(initdataIn(one))?.binding);
+    return bindings.find((one) => one !== undefined && one.kind !== 'none')?.json ?? {};
   }
 
   addFiles(files: ReadonlyMap<string, Uint8Array>): Draft['files'] {

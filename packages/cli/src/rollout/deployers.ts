@@ -5,7 +5,7 @@ import { withRevisions } from '../applications/merge.ts';
 import { contentsOf } from '../applications/parts.ts';
 import { CliError } from '../errors.ts';
 import { openSigners } from '../owner-keys/signer.ts';
-import { printable } from '../revisions/describe.ts';
+import { optionText, printable } from '../revisions/describe.ts';
 import type { Revision } from '../revisions/revision.ts';
 import { deployedBy, type Revisions } from '../revisions/store.ts';
 import type { Session } from './session.ts';
@@ -40,6 +40,24 @@ export function changedClaims({ revisions, revision, source, allowed }: Made): r
   const list = contentsOf(active).applications.get(application);
   const next = withRevisions(active, application, { part: revision.part, source, list }, allowed);
   return ownerOnlyFields(active, next, application);
+}
+
+/** What the owners' later upgrades would inherit from an outdated revision of theirs. */
+export async function changedInheritance({
+  revisions,
+  revision,
+}: Made): Promise<readonly string[]> {
+  const [last] = revisions.approved;
+  const [old, now] = [last?.options ?? [], revision.options];
+  const isBound = isDeepStrictEqual(
+    await revisions.binding(last),
+    await revisions.binding(revision),
+  );
+  return [
+    ...now.filter((one) => !old.includes(one)).map(optionText),
+    ...old.filter((one) => !now.includes(one)).map((one) => `no ${optionText(one)}`),
+    ...(isBound ? [] : ['the pods’ binding']),
+  ];
 }
 
 /** The held keys that a revision adds or removes, and the shared values that it replaces. */

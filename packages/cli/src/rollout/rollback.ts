@@ -19,7 +19,7 @@ import type { NewRevision, Revisions } from '../revisions/store.ts';
 import { StoredValues } from '../revisions/stored-values.ts';
 import type { Reader } from '../approvals/read-values.ts';
 import { withStoredInitdata } from '../workspace/stored.ts';
-import { adviceOnAuthor, changedClaims, requireConsent } from './deployers.ts';
+import { adviceOnAuthor, changedClaims, changedInheritance, requireConsent } from './deployers.ts';
 import { podsIn, settledPart } from './old-pods.ts';
 import { revisionOfPart } from './recorded.ts';
 import { assignAuthor, planRevision, requireValues, type Next } from './revision-steps.ts';
@@ -58,7 +58,11 @@ export async function restoreRevision(
   const { current = revision, accepted } = revisions;
   const documents = await revisions.initdata([revision, current, ...accepted]);
   const next = { ...recorded, revision, documents, allowed: options, isDeployed };
-  if (stored && !revisions.isTrusted(stored)) requireConsent(changedClaims(next), options);
+  // A deployer's record names its own predecessor, and so chooses the default target.
+  if (stored && !revisions.isTrusted(stored)) {
+    const inherited = isDeployed ? [] : await changedInheritance(next);
+    requireConsent([...changedClaims(next), ...inherited], options);
+  }
   const { unprotected = objects === undefined ? onlyIn(current, revision) : [] } = revision;
   refuseWeakerRevision(next, options, objects ?? [], unprotected);
   return next;

@@ -1,5 +1,6 @@
 /** A deployer's records neither block an application nor get into an owner's signature (I13). */
 import { generateKeyPairSync } from 'node:crypto';
+import { gzipSync } from 'node:zlib';
 import { fromUtf8, utf8, type Sha256Hex } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { documentDigest, encodeRevision, ownerOnlyFields } from '@witan/manifest';
@@ -9,9 +10,10 @@ import { NO_PART, type Part, type RevisionList } from '../../src/applications/pa
 import type { Reader } from '../../src/approvals/read-values.ts';
 import { generateRevision, withInherited } from '../../src/commands/deploy/next-revision.ts';
 import type { GenerateOptions, GenerateResult } from '../../src/commands/generate/generate.ts';
-import { checkRendered } from '../../src/commands/helm/deployer-record.ts';
+import { checkRendered, checkReusedValues } from '../../src/commands/helm/deployer-record.ts';
 import type { ReleaseJob } from '../../src/commands/helm/release.ts';
 import { parseStored } from '../../src/manifests/manifest-file.ts';
+import { adviceOnKey } from '../../src/owner-keys/unreadable-shares.ts';
 import { readRevisions } from '../../src/revisions/deployed.ts';
 import { withRecords } from '../../src/revisions/proposal.ts';
 import { packFiles, sealRevision, type Chunks, type Draft } from '../../src/revisions/revision.ts';
@@ -29,11 +31,14 @@ const publicKey = String(
 );
 let fixture: GenerateFixture;
 let generated: GenerateResult;
+/** The same pods, bound to another cluster. */
+let other: GenerateResult;
 let owners: Sha256Hex;
 
 beforeAll(async () => {
   fixture = await GenerateFixture.open();
   generated = await fixture.forRollout(deployment('web'));
+  other = await fixture.forRollout(deployment('web'), { newCluster: 'b'.repeat(64) });
   owners = record({ salt: 'owners' });
 }, 60_000);
 afterAll(() => fixture.desk.close());
@@ -126,7 +131,6 @@ it.each<readonly [string, () => Sha256Hex]>([
 });
 
 it('lets an owner inherit no option, tag, claim, secret or binding', async () => {
-  const other = await fixture.forRollout(deployment('web'), { newCluster: 'b'.repeat(64) });
   const state = await after(
     record({
       ...draftOf(other),
@@ -216,4 +220,67 @@ it('shows approvers a deployer’s record that a proposal makes theirs', async (
   const { advice } = await propose({ current, revisions, approved: revisions });
   expect(advice).toContain('Options added: --expose-secret=default/db');
   await expect(propose({ current, revisions })).rejects.toThrow('hides who wrote it');
+  await expect(propose({ current, revisions, approved: [] })).rejects.toThrow('none replaces it');
+});
+
+it('shows approvers the binding that their later pods would inherit', async () => {
+  const { reader, manifest: active } = await after(owners);
+  const current = record(draftOf(other));
+  const list = { current, revisions: [current, owners], approved: [current, owners] };
+  const manifest = withRevisions(active, 'shop', { part: other.part, list });
+  const { advice } = await withRecords(reader, { manifest, application: 'shop', advice: [] });
+  expect(advice.join()).toMatch(/Pod binding added: .*clusterId="b{64}"/);
+});
+
+it('reuses the values of an approved proposal only if approvers saw them', async () => {
+  const reuse = async (extra: string, allowWeaker: readonly string[] = []): Promise<void> => {
+    const helm = { release: 'shop', namespace: 'default', revision: 2, shownValues: { extra } };
+    const proposed = record({ helm });
+    const { revisions } = await after(proposed, false, [proposed, owners]);
+    const job = { given: { flags: [] }, options: { allowWeaker } } as unknown as ReleaseJob;
+    checkReusedValues(job, revisions);
+  };
+  await reuse('seen');
+  await reuse('<hidden>', ['deployer-record']);
+  await expect(reuse('<hidden>')).rejects.toMatchObject({ code: 'CLI_PROTECTION_DROPPED' });
+});
+
+it('distrusts the owners’ replaced revision if it is current without its rules', async () => {
+  const isTrusted = async (base: Sha256Hex): Promise<boolean> => {
+    const { revisions, revision } = await after(base, false, [record({ base }), base]);
+    return revisions.isTrusted(revision);
+  };
+  expect(await isTrusted(owners)).toBe(true);
+  expect(await isTrusted(record({ part: partWith({ dnsNames: ['old.example'] }) }))).toBe(false);
+});
+
+it('stops a rollback that a deployer has pointed at outdated options', async () => {
+  const base = record({ ...draftOf(other), options: ['--expose-secret=default/db'] });
+  const state = await after(record({ base }), false, [record({ options: ['--strict'] }), base]);
+  const target = state.revisions.successful[1] ?? assert.fail();
+  await expect(restoreRevision(state, target, {})).rejects.toMatchObject({
+    fields: { found: '--expose-secret=default/db; no --strict; the pods’ binding' },
+  });
+});
+
+it('does not let a record hide the initdata of another', async () => {
+  const files = new Map([...draftOf(generated).files.keys()].map((name) => [name, []]));
+  const { revisions, revision } = await after(record({ files }));
+  const documents = await revisions.initdata([...revisions.approved, revision]);
+  expect(new Set(documents.keys())).toEqual(new Set(generated.documents.keys()));
+});
+
+it('ignores a record whose files are too large together', async () => {
+  const chunk = store(gzipSync(Buffer.alloc(2 ** 20, 255)));
+  const files = new Map(Array.from({ length: 257 }, (_, at) => [INITDATA_FILE + at, [chunk]]));
+  expect((await after(record({ files }))).revision.isIgnored).toBe(true);
+});
+
+it('mentions a share only for a key that has one', async () => {
+  const { manifest } = await after(owners);
+  const keys = [...manifest.owners.slice(0, 1), ...(manifest.deployers.get('shop')?.keys ?? [])];
+  expect(keys.map((key) => adviceOnKey({ ...key, source: 'key.pem' }, manifest))).toEqual([
+    'Keep key.pem: it approves changes and decrypts its share.\n',
+    'Keep key.pem: it approves changes.\n',
+  ]);
 });

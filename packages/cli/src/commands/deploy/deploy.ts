@@ -52,7 +52,9 @@ import { namespacesOf, needsPrivileges, refuseCopies, withInherited } from './ne
 import type { RevisionOptions } from './next-revision.ts';
 import { openSession, type SessionOptions } from './session.ts';
 import { verdictOf, verifyCluster } from './verification.ts';
-import { isSigningCommand, keyName } from '../../owner-keys/command-name.ts';
+import { keyName } from '../../owner-keys/command-name.ts';
+import { openSigner } from '../../owner-keys/signer.ts';
+import { adviceOnKey } from '../../owner-keys/unreadable-shares.ts';
 
 /** Parsed command-line options. */
 export interface DeployOptions extends GenerateOptions, RevisionOptions, SessionOptions {
@@ -156,7 +158,10 @@ async function carryOut(
   );
 }
 
-async function reportDeployed({ session, retired }: RolledOut, manifest: string): Promise<void> {
+async function reportDeployed(
+  { session, updated, retired }: RolledOut,
+  manifest: string,
+): Promise<void> {
   const {
     steps: { context },
     workspace,
@@ -164,9 +169,7 @@ async function reportDeployed({ session, retired }: RolledOut, manifest: string)
   const report = await asStep(context, 'verify', verifyCluster(session, manifest));
   context.printer.note(await scaleHint(session, manifest));
   const key = keyName(session.keys[0] ?? '');
-  const keep = isSigningCommand(key)
-    ? ''
-    : `Keep ${key}: it approves changes and decrypts its share.\n`;
+  const keep = adviceOnKey(await openSigner(context, session.keys[0] ?? ''), updated.manifest);
   const { protections } = report.value;
   context.printer.result<'Deploy'>(
     { ok: true, folder: workspace.directory, manifest, ownerKey: key, ...retired, protections },

@@ -14,7 +14,6 @@ import {
 } from '../../revisions/held-values.ts';
 import type { Revision } from '../../revisions/revision.ts';
 import { INITDATA_FILE, type NewRevision, type Revisions } from '../../revisions/store.ts';
-import { podsIn } from '../../rollout/old-pods.ts';
 import { readersOf } from '../../rollout/other-users.ts';
 import { podsOf } from '../../rollout/recorded.ts';
 import type { Next } from '../../rollout/revision-steps.ts';
@@ -28,7 +27,6 @@ import {
   type WeakeningOptions,
 } from '../../rollout/weakening.ts';
 import { usersOf } from '../../secrets/users.ts';
-import type { BindingSettings } from '../generate/cluster-binding.ts';
 import type { GenerateSettings } from '../generate/config-file.ts';
 import type { GenerateOptions, GenerateResult } from '../generate/generate.ts';
 
@@ -155,7 +153,8 @@ export async function generateRevision(
     pinnedTags: new Map(
       [...all.toReversed(), current, unfinished].flatMap((one) => [...(one?.tags ?? [])]),
     ),
-    ...(revisions.distrustsDeployers && { carriedBinding: await approvedBinding(revisions) }),
+    // A deployer's pods could name its own key as an approver of Coordinators (I12).
+    ...(revisions.distrustsDeployers && { carriedBinding: await revisions.binding(current) }),
     storedSecrets: [...new Set([...stored.names, ...grantedIn(session.active)])],
     releasesHeld: options.holdSecrets === false,
     claims: claimOptions(session, options, all),
@@ -176,16 +175,6 @@ export async function generateRevision(
   refuseWeakerRevision(next, options, objects);
   await refusePlaceholders(session, next, objects, options);
   return { next, generated, objects };
-}
-
-/** A deployer's pods could name its own key as an approver of Coordinators (I12). */
-async function approvedBinding(revisions: Revisions): Promise<BindingSettings> {
-  const last = revisions.approved.slice(0, 1);
-  const documents = await revisions.initdata(last);
-  const bindings = last
-    .flatMap(({ part }) => [...podsIn(part)])
-    .map((one) => documents.get(one)?.binding);
-  return bindings.find((one) => one !== undefined && one.kind !== 'none')?.json ?? {};
 }
 
 /** The stored values that must stay from the host, also those of a Secret that is gone now. */

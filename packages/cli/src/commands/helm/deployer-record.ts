@@ -6,6 +6,7 @@ import type { Revision } from '../../revisions/revision.ts';
 import type { Revisions } from '../../revisions/store.ts';
 import { changedClaims, requireConsent } from '../../rollout/deployers.ts';
 import type { Next } from '../../rollout/revision-steps.ts';
+import { hasHiddenValues } from './record.ts';
 import type { ReleaseJob } from './release.ts';
 import { reusesValues } from './values.ts';
 
@@ -18,7 +19,13 @@ export function checkReusedValues(
     current,
     approved: [last],
   } = revisions;
-  if (current === undefined || revisions.isTrusted(current) || !reusesValues(given)) return;
+  if (current === undefined || !revisions.distrustsDeployers || !reusesValues(given)) return;
+  if (revisions.isTrusted(current)) {
+    // It may be a deployer's proposal, whose values need not yield the objects that owners saw.
+    if (hasHiddenValues(current))
+      requireConsent(['the reused values that approvers cannot see'], options);
+    return;
+  }
   // A hidden string may have changed, so equal lists prove nothing unless they are empty.
   if ([current, last].every((one) => Object.keys(one?.helm?.shownValues ?? {}).length === 0))
     return;

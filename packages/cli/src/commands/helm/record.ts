@@ -35,6 +35,11 @@ export function valuesRef(revision: Revision | undefined): readonly ValueRef[] {
   return digest === undefined ? [] : [{ name: valuesName(application), digest }];
 }
 
+/** Whether a revision has values that its approvers could not see. */
+export function hasHiddenValues({ helm }: Revision): boolean {
+  return JSON.stringify(helm?.shownValues ?? {}).includes(JSON.stringify(HIDDEN));
+}
+
 /** @returns undefined if the revision has none, or if they were not read */
 export async function inputsOf(
   { revisions, stored }: Recorded,
@@ -44,7 +49,7 @@ export async function inputsOf(
   const packed = ref && stored.peek(ref);
   const bytes = packed
     ? gunzipSync(packed, { maxOutputLength: VALUES_BYTES_MAX })
-    : (await revisions.files([revision], VALUES_FILE)).get(VALUES_FILE);
+    : (await revisions.files(revision, VALUES_FILE)).get(VALUES_FILE);
   if (bytes === undefined) return undefined;
   const { config, defaults } = readJson(bytes, (top) => top.object().value);
   if (isShownAs(config, revision.helm?.shownValues))
