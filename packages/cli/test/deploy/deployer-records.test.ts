@@ -4,6 +4,7 @@ import { gzipSync } from 'node:zlib';
 import { fromUtf8, utf8, type Sha256Hex } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { documentDigest, encodeRevision, ownerOnlyFields } from '@witan/manifest';
+import { skipUnless } from '@witan/testkit/needs';
 import { afterAll, assert, beforeAll, expect, it } from 'vitest';
 import { withRevisions } from '../../src/applications/merge.ts';
 import { NO_PART, type Part, type RevisionList } from '../../src/applications/parts.ts';
@@ -270,11 +271,20 @@ it('does not let a record hide the initdata of another', async () => {
   expect(new Set(documents.keys())).toEqual(new Set(generated.documents.keys()));
 });
 
-it('ignores a record whose files are too large together', async () => {
-  const chunk = store(gzipSync(Buffer.alloc(2 ** 20, 255)));
-  const files = new Map(Array.from({ length: 257 }, (_, at) => [INITDATA_FILE + at, [chunk]]));
-  expect((await after(record({ files }))).revision.isIgnored).toBe(true);
-});
+it(
+  'ignores a record whose files are too large together',
+  {
+    ...skipUnless(process.env['WITAN_LONG_TESTS'] === '1', 'set WITAN_LONG_TESTS=1'),
+    timeout: 60_000,
+  },
+  async () => {
+    const chunk = store(gzipSync(Buffer.alloc(2 ** 20, 255)));
+    const files = new Map(
+      Array.from({ length: 257 }, (_, at) => [`${INITDATA_FILE}${at}`, [chunk]]),
+    );
+    expect((await after(record({ files }))).revision.isIgnored).toBe(true);
+  },
+);
 
 it('mentions a share only for a key that has one', async () => {
   const { manifest } = await after(owners);
