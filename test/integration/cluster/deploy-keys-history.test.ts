@@ -2,15 +2,19 @@
 import type { SettledDeployment } from '@witan/client';
 import { COORDINATOR, makeHardware, WORKLOAD } from '@witan/client/testing';
 import { generation } from '@witan/core';
-import { TRANSITIONS_MAX, TRANSITIONS_RESERVE } from '@witan/manifest';
+import { highWaterMarkBytes, TRANSITIONS_MAX, TRANSITIONS_RESERVE } from '@witan/manifest';
 import { bytesOf, draftManifest, parse, type TestKey } from '@witan/manifest/testing';
 import { expect, it } from 'vitest';
 import { generationsOf, openHistory } from '../../../packages/cli/src/applications/history.ts';
 import { planFile, type Target } from '../../../packages/cli/src/applications/plan.ts';
 import { previousGeneration } from '../../../packages/cli/src/approvals/application-update.ts';
+import { changeFor } from '../../../packages/cli/src/approvals/submit.ts';
+import { refuseRenewals } from '../../../packages/cli/src/commands/applications/deployers.ts';
 import { parseStored } from '../../../packages/cli/src/manifests/manifest-file.ts';
+import { followOwners } from '../../../packages/client/src/trust/owner-history.ts';
 import { LeaderCommands } from '../../../packages/coordinator/src/commands/leader-commands.ts';
 import { senderOf } from '../../../packages/coordinator/src/services/owner/manifest-senders.ts';
+import { historyPage } from '../../../packages/coordinator/src/services/trust/whole-history.ts';
 import * as teams from '../../../packages/state-machine/test/deployers/support.ts';
 import { BOTH } from '../../../packages/state-machine/test/revisions/support.ts';
 import { CLOCK_MS } from '../../../packages/state-machine/testing/approvals.ts';
@@ -31,7 +35,11 @@ function requestOf(state: State, by: readonly TestKey[]) {
 function targetOf(state: State, available: readonly number[]): Target<SettledDeployment> {
   const transitions = state.transitions.map((one) => one.transition);
   const client = {
-    getHistory: () => ({ history: { transitions, hashes: transitions.map(() => '') } }),
+    getHistory: ({ recent = false } = {}) => {
+      const omittedUpTo = recent ? state.generation - 1 : 0;
+      const hashes = transitions.map(() => '');
+      return { history: { transitions: transitions.slice(omittedUpTo), hashes, omittedUpTo } };
+    },
     getRemovals: () => ({ found: new Map(), unknownUpTo: 0 }),
     getManifests: ({ from }: { from: number }) =>
       available.includes(from)
@@ -40,6 +48,9 @@ function targetOf(state: State, available: readonly number[]): Target<SettledDep
   };
   const deployment = {
     kind: 'settled',
+    clusterId: state.clusterId,
+    epoch: state.epoch,
+    scopes: state.scopes,
     manifest: state.manifest,
     mark: state.floor(),
     transitionHash: state.head,
@@ -136,4 +147,45 @@ it('refuses a copy with earlier mesh rules that a deployer has pushed out (I15)'
   await expect(
     planFile(targetOf(state, [3, 4]), { manifest, application: undefined }, ''),
   ).rejects.toMatchObject({ code: 'CLI_TRANSITION_STALE', fields: { application: 'blog' } });
+});
+
+it('proposes in the form that is already pending', async () => {
+  const state = teamState();
+  const next = parse(requestOf(state, []).manifest);
+  const idOf = async (options: object, pending: readonly string[]): Promise<string> => {
+    const client = { getPending: () => ({ changes: pending.map((id) => ({ id })) }) };
+    const attempt = { ...targetOf(state, []), client, options, signers: [], given: [] };
+    return (await changeFor(attempt as never, next)).proposal;
+  };
+  const whole = await idOf({ previous: state.head }, []);
+  expect(await idOf({ propose: true }, [])).not.toBe(whole);
+  expect(await idOf({ propose: true }, [whole])).toBe(whole);
+});
+
+it('stops a grant if each release would renew all pods (I17)', () => {
+  const [all, changed] = [{}, { renewOnUpdate: 'changed' }];
+  expect(() => refuseRenewals({ meshCaPolicy: 'per-update', manifest: all } as never)).toThrow(
+    'each release would renew',
+  );
+  refuseRenewals({ meshCaPolicy: 'per-update', manifest: changed } as never);
+  refuseRenewals({ meshCaPolicy: 'stable', manifest: all } as never);
+});
+
+it('leads a pod to the anchor if a quorum read ends in a release (I12)', async () => {
+  const state = teamState();
+  const checkpoint = { generation: 1, transitionHash: state.head };
+  release(state);
+  const log = { size: 0, root: new Uint8Array(32) };
+  const mark = highWaterMarkBytes({ ...state.floor(), timeMs: CLOCK_MS, log });
+  const highWaterMark = { mark, signature: new Uint8Array(64) };
+  const ask = (from: number, to: number) => {
+    // A search for changed owners gets no manifests, and ends with CLIENT_HISTORY_UNAPPROVED.
+    const withManifests = from === to;
+    const range = { fromGeneration: BigInt(from), toGeneration: BigInt(to), withManifests };
+    return { records: historyPage(state, range, Infinity), highWaterMark };
+  };
+  // Only an approved manifest is parsed, which fails on the fixture's imitated reference values.
+  await expect(followOwners({ checkpoint } as never, ask as never, crypto)).rejects.toMatchObject({
+    code: 'CLIENT_MANIFEST_INVALID',
+  });
 });

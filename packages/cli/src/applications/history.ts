@@ -35,7 +35,7 @@ export interface ManifestHistory {
    */
   readonly read: (generation: number) => Promise<ManifestBytes | undefined>;
   /** False if the generation is known to be signed for another scope. */
-  readonly mayChange: (generation: number, application: string) => boolean;
+  readonly mayChange: (generation: number, application: string) => Promise<boolean>;
 }
 
 /** A manifest and its place in the history. */
@@ -52,12 +52,18 @@ export async function openHistory(
 ): Promise<ManifestHistory> {
   let { history } = await client.getHistory({ recent: true });
   let isWhole = false;
-  const read = async (generation: number): Promise<ManifestBytes | undefined> => {
+  const index = (): ReadonlyMap<number, Transition> =>
+    new Map(history.transitions.map((one) => [one.generation, one]));
+  let transitions = index();
+  const find = async (generation: number): Promise<Transition | undefined> => {
     if (!isWhole && generation > 0 && generation <= (history.omittedUpTo ?? 0)) {
       ({ history } = await client.getHistory());
-      isWhole = true;
+      [transitions, isWhole] = [index(), true];
     }
-    const transition = history.transitions.findLast((one) => one.generation === generation);
+    return transitions.get(generation);
+  };
+  const read = async (generation: number): Promise<ManifestBytes | undefined> => {
+    const transition = await find(generation);
     if (transition === undefined) return undefined;
     const { manifestDigest: digest } = transition;
     // Version 0.3.0 named every copy by its digest.
@@ -73,8 +79,8 @@ export async function openHistory(
       return history.hashes;
     },
     read,
-    mayChange(generation, application) {
-      const transition = history.transitions.findLast((one) => one.generation === generation);
+    async mayChange(generation, application) {
+      const transition = await find(generation);
       return ((transition && scopeOf(transition)) ?? application) === application;
     },
   };
@@ -138,7 +144,7 @@ export async function generationsOf(
   const changed = new Set<number>();
   let later: Part | undefined;
   for (let generation = hashes.length; generation >= 0; generation -= 1) {
-    if (!mayChange(generation + 1, application)) continue;
+    if (!(await mayChange(generation + 1, application))) continue;
     const manifest = await read(generation);
     if (manifest === undefined && generation > 0) return { changed, oldest: generation + 1 };
     const part = manifest === undefined ? NO_PART : partOf(manifest, application);

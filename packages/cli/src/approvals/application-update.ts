@@ -169,7 +169,7 @@ export async function previousGeneration(
   const revision = revisionOf(now);
   for (let generation = mark.generation - 1; generation >= 1; generation -= 1) {
     // Other teams' releases must not end the search once their manifests are pruned (I17).
-    if (!history.mayChange(generation + 1, application)) continue;
+    if (!(await history.mayChange(generation + 1, application))) continue;
     const part = partOf(await bytesAt(history, generation), application);
     const isOther = part.workloads.size > 0 && revisionOf(part) !== revision;
     if (isOther && !isActive(active, application, newestPods(part))) return generation;

@@ -242,7 +242,7 @@ async function signAndSend(
   const { clusterId, transitionHash: previousTransition } = deployment;
   const before = deployment.kind === 'settled' ? deployment : undefined;
   const active = before?.manifest ?? manifest;
-  const change = changeFor(attempt, manifest);
+  const change = await changeFor(attempt, manifest);
   const others = checkGiven(given, change.content, active, before === undefined);
   const names = [...new Set([...keys, ...others].map(({ name }) => name))];
   const isShort =
@@ -288,17 +288,22 @@ function signerOf({ signers, given }: Attempt): Sha256Hex | undefined {
 }
 
 /** Approval files decide the form. With --previous, owners sign that transition. */
-function changeFor(attempt: Attempt, manifest: ValidatedManifest): Change {
+export async function changeFor(attempt: Attempt, manifest: ValidatedManifest): Promise<Change> {
   const { deployment, options, given } = attempt;
   const { clusterId, transitionHash: previousTransition } = deployment;
   const whole = manifestChange({ clusterId, previousTransition }, manifest);
   if (deployment.kind === 'founded') return whole;
-  const isFixed =
-    options.previous !== undefined && !deployerOf(deployment.manifest, signerOf(attempt));
+  const isOwner = !deployerOf(deployment.manifest, signerOf(attempt));
+  const isFixed = options.previous !== undefined && isOwner;
   const approvals = given.map(({ approval }) => approval);
   const isWhole = given.length > 0 ? scopeOf({ approvals }) === undefined : isFixed;
   const scope = isWhole ? undefined : usualScope(deployment, manifest);
-  return scope === undefined ? whole : updateChange(deployment, manifest, { scope });
+  if (scope === undefined) return whole;
+  const scoped = updateChange(deployment, manifest, { scope });
+  if (options.propose !== true || given.length > 0 || !isOwner) return scoped;
+  // The two forms have different IDs, so join the one that is pending.
+  const ids = new Set((await attempt.client.getPending()).changes.map(({ id }) => id));
+  return ids.has(whole.proposal) && !ids.has(scoped.proposal) ? whole : scoped;
 }
 
 async function rehearseUpdate(
@@ -311,7 +316,7 @@ async function rehearseUpdate(
   await rehearse(context.printer, client, {
     deployment,
     manifest,
-    content: changeFor(attempt, manifest).content,
+    content: (await changeFor(attempt, manifest)).content,
     keys,
     given,
     othersFollow: options.propose === true && deployment.kind === 'settled',

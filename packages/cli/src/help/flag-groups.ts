@@ -50,7 +50,7 @@ export const FLAG_GROUPS: readonly FlagGroup[] = [
     '',
     `adopt any-cluster no-policy trust-lookup trust-root skip-pod-check replace-secret keep-secret
     expose-secret allow-downgrade allow-lost-writes allow-namespace allow-weaker allow-no-updates
-    allow-host-readable-login allow-old-tdx-kernel`,
+    allow-host-readable-login allow-old-tdx-kernel allow-renewals`,
   ),
   group(
     'Connection options',

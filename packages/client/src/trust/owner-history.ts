@@ -9,6 +9,7 @@ import type { Crypto } from '@witan/core';
 import {
   countApprovals,
   manifestDigest,
+  statementIn,
   transitionHash,
   GENERATION_MAX,
   MANIFESTS_KEPT_MAX,
@@ -60,7 +61,7 @@ export async function followOwners(
   crypto: Crypto,
   presented?: WireRecord,
 ): Promise<Approved> {
-  const wire = presented ?? (await newestRecord(ask));
+  const wire = presented ?? (await anchorRecord(known, ask));
   const newest = { ...wire, transition: transitionFromWire(wire.transition).transition };
   const { clusterId, generation } = newest.transition;
   if (generation > GENERATION_MAX) {
@@ -204,6 +205,14 @@ export async function approversAt(
   }
   await adoptNewest();
   return approvers;
+}
+
+/** The newest record that owners signed whole, unless the checkpoint is later. Unverified. */
+async function anchorRecord({ checkpoint }: Approved, ask: AskPage): Promise<WireRecord> {
+  const newest = await newestRecord(ask);
+  const anchor = statementIn(transitionFromWire(newest.transition).transition)?.anchor ?? 0;
+  if (anchor < (checkpoint?.generation ?? 1)) return newest;
+  return (await ask(anchor, anchor, true)).records[0] ?? newest;
 }
 
 /** The record that the peer presents as its newest, unverified. */

@@ -19,12 +19,10 @@ export function ownerOnlyFields(
   const before = jsonOf(active.bytes);
   const after = jsonOf(next.bytes);
   const allowed = new Set<string>();
-  // A pod that names no workload is refused if it matches two. The digests of other deployers are
-  // not reserved, or one team could block another's rollback by listing its digest first.
+  // A pod that names no workload is refused if it matches two.
   const reserved = new Set(
     [...active.workloads.values()]
       .filter((one) => one.application !== application)
-      .filter((one) => !active.deployers.has(one.application ?? ''))
       .flatMap(digestsIn),
   );
   for (const now of next.workloads.values()) {

@@ -14,9 +14,10 @@ import {
   type SignedTransition,
   type Transition,
 } from './transition.ts';
-import { GENERATION_MAX } from '../limits.ts';
+import { GENERATION_MAX, TRANSITIONS_KEPT } from '../limits.ts';
 import { checkScope, digestsOf, signersLike, statementIn } from '../approvals/scoped.ts';
 import { statementBytes, type ScopeStatement } from '../approvals/statement.ts';
+import { DEPLOYERS_SCOPE } from '../document/scopes.ts';
 import type { ValidatedManifest } from '../document/types.ts';
 
 /** A history whose links, numbers and signatures were checked. */
@@ -106,7 +107,7 @@ export function checkApprovalsOfHistory(
   manifestOf: (generation: number) => Approvers | undefined,
   crypto: Crypto,
 ): readonly Generation[] {
-  const usedBases = new Set<string>();
+  checkBases(history.transitions);
   return history.transitions.flatMap((transition) => {
     const { generation, clusterId, previous, manifestDigest, approvals, timeMs } = transition;
     const isFirst = generation === 1;
@@ -114,9 +115,7 @@ export function checkApprovalsOfHistory(
     if (active === undefined) return [generation];
     const statement = isFirst ? undefined : statementIn(transition);
     if (statement !== undefined) {
-      const [next, base] = [manifestOf(generation), `${statement.scope} ${statement.base}`];
-      if (usedBases.has(base)) throw refused('HISTORY_LINK_BROKEN', generation, 'a new base', base);
-      usedBases.add(base);
+      const next = manifestOf(generation);
       if (next === undefined) return [generation];
       checkScoped(transition, statement, [active, next], crypto);
       return [];
@@ -126,6 +125,26 @@ export function checkApprovalsOfHistory(
     checkApprovalsAt(itemPath('transitions', generation - 1), approvalBytes(subject), check);
     return [];
   });
+}
+
+/** No scoped approval may be older than the last change of its scope or of its signers (I15). */
+function checkBases(transitions: readonly Transition[]): void {
+  const generationOf = new Map<Sha256Hex, number>();
+  const changedAt = new Map<string, number>();
+  let last = 0;
+  for (const transition of transitions.slice(-TRANSITIONS_KEPT)) {
+    const { generation, previous } = transition;
+    // A base may be among omitted transitions.
+    if (generation !== last + 1) changedAt.clear();
+    last = generation;
+    generationOf.set(previous, generation - 1);
+    // A whole manifest ends all approvals, as a change of the deployers does.
+    const { scope = DEPLOYERS_SCOPE, base = previous } = statementIn(transition) ?? {};
+    const since = Math.max(changedAt.get(scope) ?? 0, changedAt.get(DEPLOYERS_SCOPE) ?? 0);
+    if ((generationOf.get(base) ?? 0) < since)
+      throw refused('HISTORY_LINK_BROKEN', generation, `a base from generation ${since} on`, base);
+    changedAt.set(scope, generation);
+  }
 }
 
 /** A reader that keeps only the update rule, such as a pod, checks that the rule has stayed. */

@@ -34,6 +34,7 @@ import { Versions } from './commands/versions.ts';
 import type { StateView } from './view.ts';
 import { VolumeTable } from './tables/volume-table.ts';
 import { LAST_APPROVED } from './tables/last-approved.ts';
+import { OWNER_UPDATES } from './tables/owner-updates.ts';
 import { REMOVALS } from './tables/removal-table.ts';
 import { SCOPES } from './tables/scopes.ts';
 import { DEPLOYER_RATES } from './deployers/rate.ts';
@@ -120,6 +121,7 @@ function* readParts(
     AUDIT_ARCHIVE,
     SCOPES,
     DEPLOYER_RATES,
+    OWNER_UPDATES,
     ATTEMPTS,
     ...known,
   ]);

@@ -88,14 +88,17 @@ it('keeps approvals and withdrawals while another application changes', () => {
   expect(run(state, secret)).toBe('secrets-changed');
 });
 
-it('lets only the first of two applications claim a name, but both list a digest', () => {
+it('lets only the first of two applications claim a name or a digest', () => {
   const state = teamState();
   const claims = ['shop', 'blog'].map((one) =>
     signed(state, one, BOTH, { [`workloads/${one}/dnsNames`]: ['www'] }),
   );
   expect(claims.map((one) => submit(state, one))).toEqual([SET, 'conflict']);
   expect(release(state, 'next')).toBe(SET);
-  expect(submit(state, signed(state, 'blog', [blog, editor], pods('blog', 'next')))).toBe(SET);
+  expect(submit(state, signed(state, 'blog', [blog, editor], pods('blog', 'next')))).toBe(
+    'DEPLOYER_NOT_ALLOWED',
+  );
+  expect(submit(state, signed(state, 'blog', BOTH, pods('blog', 'next')))).toBe(SET);
 });
 
 it("holds deployers back for an owner's proposal, and for a pause that was signed long ago", () => {
@@ -215,4 +218,35 @@ it('evicts the records of a busy deployer before those of others (I17)', () => {
   const { entries, unknownUpTo } = table.of('application') ?? expect.fail();
   expect([...entries.values()].map((one) => one.generation)).toEqual([1, 2, 10, 11, 12, 13]);
   expect(unknownUpTo).toBe(9);
+});
+
+it("retains the manifests around the owners' last 64 updates (I17)", () => {
+  let state = teamState();
+  const update = () => submit(state, signed(state, 'blog', BOTH, pods('blog')));
+  const retained = () => [2, 3, 4, 5].filter((one) => retainedManifest(state, generation(one)));
+  expect([release(state), release(state), update(), update()]).toEqual([SET, SET, SET, SET]);
+  for (let done = 0; done < 64; done += 1) release(state);
+  state = restored(state);
+  expect(retained()).toEqual([3, 4, 5]);
+  for (let done = 0; done < 63; done += 1) update();
+  expect(retained()).toEqual([4, 5]);
+}, 120_000);
+
+it("does not pass an owner's withdrawn proposal to a deployer (I17)", () => {
+  const state = teamState();
+  for (const by of [owner, shop])
+    approve(state, signed(state, 'shop', [by], { 'workloads/shop/dnsNames': [] }));
+  const [{ id, approvals } = expect.fail()] = state.proposals;
+  expect(approvals).toHaveLength(2);
+  run(state, withdrawal(state, owner, id));
+  expect(state.proposals).toEqual([]);
+});
+
+it('lets verifiers detect an unused approval from before a whole update (I15)', () => {
+  const state = teamState();
+  const { approvals } = signed(state, 'shop', [shop], pods('shop', 'b'));
+  expect([setWhole(state, FULL), release(state, 'b')]).toEqual([SET, SET]);
+  expect(uncheckedIn(state)).toEqual([]);
+  Object.assign(state.transitions.at(-1)?.transition ?? {}, { approvals });
+  expect(codeOf(() => uncheckedIn(state))).toBe('HISTORY_LINK_BROKEN');
 });

@@ -52,6 +52,7 @@ export const APPLICATIONS_COMMANDS: readonly Definition[] = [
       '--key <file>': repeatable('public key to add; ci.pub.pem gets the name ci'),
       '--threshold <n>': 'number of deploy keys that must sign (default: as before, or 1)',
       '--out <file>': 'also write the cluster file for witan context import',
+      '--allow-renewals': 'accept that each release renews all pods under a per-update mesh CA',
       ...CHANGE,
     },
     example: 'witan application grant shop --key ci.pub.pem --out witan-cluster.json',

@@ -1,5 +1,6 @@
 /** `witan application grant`, `revoke`, `pause` and `resume`. */
 import { basename } from 'node:path';
+import type { SettledDeployment } from '@witan/client';
 import { loadApprovalPublicKey, publicKeyPemOf, spkiFingerprint, spkiOf } from '@witan/keys';
 import { isLabel, type ValidatedManifest } from '@witan/manifest';
 import { withKeys, withoutKeys, withPaused, type DeployKey } from '../../applications/grants.ts';
@@ -7,12 +8,13 @@ import { change, type Updated, type UpdateOptions } from '../../approvals/applic
 import { reportUpdate } from '../../approvals/outcomes.ts';
 import type { CommandContext } from '../../context.ts';
 import { exportCluster, refuseOtherFile } from '../context/cluster-file.ts';
-import { missingOption, wrongOption } from '../../errors.ts';
+import { CliError, missingOption, wrongOption } from '../../errors.ts';
 import { readText } from '../../files.ts';
 import { leftBehind } from '../../protections/deployers.ts';
 
 interface Options extends UpdateOptions {
   readonly threshold?: string;
+  readonly allowRenewals?: boolean;
 }
 
 export async function grant(
@@ -25,9 +27,11 @@ export async function grant(
     throw missingOption({ option: '--key', expected: 'a public key file', found: 'nothing' });
   const keys = await Promise.all(key.map(readKey));
   if (out !== undefined) await refuseOtherFile(out);
-  const updated = await update(context, options, (active) =>
-    withKeys(active, application, keys, threshold),
-  );
+  const updated = await update(context, options, (active, deployment) => {
+    const next = withKeys(active, application, keys, threshold);
+    if (keys.length > 0 && options.allowRenewals !== true) refuseRenewals(deployment);
+    return next;
+  });
   if (updated.status === 'dry-run') return reportUpdate(context, updated);
   if (out !== undefined)
     await exportCluster(context, { ...options, cluster: updated.json.clusterId }, out);
@@ -78,13 +82,22 @@ export async function setPaused(
 function update(
   context: CommandContext,
   options: UpdateOptions,
-  edit: (active: ValidatedManifest) => ValidatedManifest,
+  edit: (active: ValidatedManifest, deployment: SettledDeployment) => ValidatedManifest,
 ): Promise<Updated> {
   return change(context, options, ({ deployment }) => ({
-    manifest: edit(deployment.manifest),
+    manifest: edit(deployment.manifest, deployment),
     application: undefined,
     advice: [],
   }));
+}
+
+/** One team's releases must not make the pods of all others renew (I17). */
+export function refuseRenewals({ meshCaPolicy, manifest }: SettledDeployment): void {
+  if (meshCaPolicy !== 'per-update' || manifest.renewOnUpdate === 'changed') return;
+  const message =
+    "each release would renew the certificates of all applications' pods; run " +
+    'witan rotate mesh-ca-policy stable first, or accept that with --allow-renewals';
+  throw new CliError('CLI_USAGE', message, { fields: { expected: 'stable', found: meshCaPolicy } });
 }
 
 function thresholdOf({ threshold: found }: Options): number | undefined {

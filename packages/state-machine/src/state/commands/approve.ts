@@ -182,6 +182,7 @@ function record(
       proposals.put(
         { id, previousTransition: view.head, action: stored, opener, approvals },
         timeMs,
+        view.manifest,
       );
     },
     audit: () => ({

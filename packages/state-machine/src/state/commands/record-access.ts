@@ -98,7 +98,7 @@ export const RECORD_ACCESS: CommandType<RecordAccessCommand, AccessRecorded> = {
       if (attempts === undefined || countOf(owner) < LOGGED_ACCESSES_MAX) continue;
       const expected =
         `fewer than ${LOGGED_ACCESSES_MAX} accesses to values; ` +
-        'a manifest update or an approved witan secret get resets the count';
+        'a manifest update with --previous or an approved witan secret get resets the count';
       return refused('COMPARISONS_EXHAUSTED', owner, expected, countOf(owner));
     }
     const added = attempts && addAttempts(owners, attempts, { view, crypto });

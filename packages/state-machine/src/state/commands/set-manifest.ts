@@ -51,8 +51,9 @@ import type { StateView } from '../view.ts';
 import { REQUEST_KEY } from '../../encoding/request-key.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
 import { updateCertificates } from '../certificates/update.ts';
-import { LAST_APPROVED, lastApprovedAfter } from '../tables/last-approved.ts';
+import { LAST_APPROVED, lastApprovedAfter, recentManifests } from '../tables/last-approved.ts';
 import { unprunedOf } from '../tables/milestones.ts';
+import { OWNER_UPDATES, ownerUpdatesAfter } from '../tables/owner-updates.ts';
 import { REMOVALS } from '../tables/removal-table.ts';
 import { DEPLOYER_RATES, metered } from '../deployers/rate.ts';
 import { outlives, refuseRelease } from '../deployers/release.ts';
@@ -168,9 +169,12 @@ export const SET_MANIFEST: ApprovedCommandType<SetManifestCommand, ManifestSet, 
           const removals = removalsBy(ledger.manifest ?? next.manifest, next.manifest, crypto);
           sections.table(REMOVALS).record(generation, [...removals], crypto, deployer?.application);
         }
+        const recent = recentManifests(context.view);
         updateCertificates(state, context.view, next, (one) => ledger.append(one));
         if (ownerChanges !== undefined) sections.set(OWNER_CHANGES, ownerChanges);
         if (lastApproved !== undefined) sections.set(LAST_APPROVED, lastApproved);
+        const ownerUpdates = ownerUpdatesAfter(context.view, recent, deployer !== undefined);
+        if (ownerUpdates !== undefined) sections.set(OWNER_UPDATES, ownerUpdates);
         if (scopes ?? sections.get(SCOPES)) sections.set(SCOPES, scopes);
         if (processorKeys !== undefined) sections.set(PROCESSOR_KEYS, processorKeys);
         ledger.prune(() => unprunedOf(context.view));

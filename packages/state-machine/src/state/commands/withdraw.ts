@@ -86,7 +86,7 @@ export const WITHDRAW: CommandType<WithdrawCommand, ApprovalWithdrawn> = {
     const untilSeconds = Math.max(stated, given === undefined ? 0 : expirySeconds(given));
     return {
       result: { kind: 'approval-withdrawn', proposal, isNew: true },
-      apply: (state) => state.proposals.withdraw({ owner, proposal, untilSeconds }),
+      apply: (state) => state.proposals.withdraw({ owner, proposal, untilSeconds }, view.manifest),
       audit: () => ({ timeMs, events: [{ kind: 'withdrawal', owner, proposal }] }),
     };
   },

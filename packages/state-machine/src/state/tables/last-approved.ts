@@ -16,6 +16,14 @@ export const LAST_APPROVED: Section<readonly RetainedManifest[]> = {
   codec: field.list(OWNERS_MAX, RETAINED_MANIFEST),
 };
 
+/** The manifests in the ledger, oldest first. */
+export function recentManifests(view: StateView): readonly RetainedManifest[] {
+  return view.transitions.slice(-MANIFESTS_KEPT_MAX).flatMap(({ transition: { generation } }) => {
+    const manifest = view.manifestBytes(generation);
+    return manifest ? { generation, manifest } : [];
+  });
+}
+
 /** @returns the section after a new manifest, or undefined if it stays unused */
 export function lastApprovedAfter(
   view: StateView,
@@ -27,10 +35,7 @@ export function lastApprovedAfter(
   for (const one of next.signed.transition.approvals) wanted.delete(one.ownerFingerprint);
   const before = sections.get(LAST_APPROVED);
   // An upgraded cluster starts with all the manifests that its ledger still has.
-  const recent = transitions.slice(before ? -1 : -MANIFESTS_KEPT_MAX).flatMap(({ transition }) => {
-    const manifest = view.manifestBytes(transition.generation);
-    return manifest ? { generation: transition.generation, manifest } : [];
-  });
+  const recent = recentManifests(view).slice(before ? -1 : 0);
   const kept: RetainedManifest[] = [];
   for (const candidate of [...recent.toReversed(), ...(before ?? [])]) {
     const approvals = transitionAt(transitions, candidate.generation)?.transition.approvals ?? [];

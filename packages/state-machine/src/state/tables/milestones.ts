@@ -4,6 +4,7 @@ import { TRANSITIONS_KEPT, TRANSITIONS_MAX } from '@witan/manifest';
 import type { StateView } from '../view.ts';
 import { LAST_APPROVED } from './last-approved.ts';
 import { OWNER_CHANGES, type RetainedManifest } from './owner-changes.ts';
+import { OWNER_UPDATES } from './owner-updates.ts';
 import { retainedAnchor } from './scopes.ts';
 
 /** Must be the same on every replica. */
@@ -57,6 +58,7 @@ function olderManifests({ sections }: Pick<StateView, 'sections'>): readonly Ret
   return [
     ...(sections.get(OWNER_CHANGES) ?? []),
     ...(sections.get(LAST_APPROVED) ?? []),
+    ...(sections.get(OWNER_UPDATES)?.manifests ?? []),
     ...retainedAnchor({ sections }),
   ];
 }

@@ -20,6 +20,7 @@ import {
 import {
   APPROVALS,
   attachmentsSize,
+  deployerOf,
   expiryOf,
   OWNERS_MAX,
   PROPOSED_ACTION,
@@ -28,6 +29,7 @@ import {
   type Approval,
   type ChangeKind,
   type ProposedAction,
+  type ValidatedManifest,
 } from '@witan/manifest';
 import * as limits from '../../limits.ts';
 
@@ -149,24 +151,24 @@ export class ProposalTable {
   /**
    * @param timeMs the leader's clock; proposals with expired approvals are dropped or reassigned
    */
-  put(proposal: Proposal, timeMs: UnixMillis): void {
+  put(proposal: Proposal, timeMs: UnixMillis, active: ValidatedManifest | undefined): void {
     for (const [id, one] of this.#proposals) {
       if (expiresMs(one) < timeMs) this.#proposals.delete(id);
     }
     this.#proposals.set(proposal.id, proposal);
     for (const one of this.proposals) {
-      if (!isOpenerValid(one, timeMs)) this.#move(one, liveApprovals(one, timeMs));
+      if (!isOpenerValid(one, timeMs)) this.#move(one, liveApprovals(one, timeMs), active);
     }
   }
 
-  withdraw(withdrawal: Withdrawal): void {
+  withdraw(withdrawal: Withdrawal, active: ValidatedManifest | undefined): void {
     const { owner, proposal: id } = withdrawal;
     this.#withdrawals.set(`${owner} ${id}`, withdrawal);
     const proposal = this.#proposals.get(id);
     if (proposal === undefined) return;
     const approvals = proposal.approvals.filter((one) => one.ownerFingerprint !== owner);
     const rest = { ...proposal, approvals };
-    if (proposal.opener === owner) this.#move(rest, approvals);
+    if (proposal.opener === owner) this.#move(rest, approvals, active);
     else this.#proposals.set(id, rest);
   }
 
@@ -176,11 +178,19 @@ export class ProposalTable {
    *
    * @param approvals the approvals of the owners who may take it over
    */
-  #move(proposal: Proposal, approvals: readonly Approval[]): void {
+  #move(
+    proposal: Proposal,
+    approvals: readonly Approval[],
+    active: ValidatedManifest | undefined,
+  ): void {
     this.#proposals.delete(proposal.id);
     const taken = (owner: Sha256Hex): number =>
       this.proposals.filter(({ opener }) => opener === owner).length;
-    const next = approvals.find(
+    // An owner's proposal was never checked against the deployers' share (I17).
+    const heirs = deployerOf(active, proposal.opener)
+      ? approvals
+      : approvals.filter((one) => !deployerOf(active, one.ownerFingerprint));
+    const next = heirs.find(
       ({ ownerFingerprint }) => taken(ownerFingerprint) < limits.PROPOSALS_PER_OWNER_MAX,
     );
     if (next === undefined) return;
