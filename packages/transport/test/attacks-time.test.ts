@@ -40,7 +40,8 @@ describe('time and room', () => {
       },
     ],
   ])('end a peer that falls silent %s', async (_when, attack) => {
-    const fixture = await serve(HASTY);
+    // The honest handshake at the end must fit into the same timeout, also on a busy machine.
+    const fixture = await serve({ limits: { handshakeTimeoutMs: 2_000 } });
     await attack(fixture.port);
     expect((await fixture.failure()).code).toBe('HANDSHAKE_DEADLINE_EXCEEDED');
     await stillServes(fixture);

@@ -35,6 +35,22 @@ const all = (launch: Launch): readonly Launch[] => SLOTS.map(() => launch);
 const chip = (number: number): Launch => on({ chipId: new Uint8Array(64).fill(number) });
 const NEWER = on({ tcb: { bootloader: 10, tee: 0, snp: 24, microcode: 90 } });
 
+/** Waits until a slot's current process has wrapped so many seeds. */
+async function waitUntilWrapped(cluster: DevCluster, slot: string, seeds: number): Promise<void> {
+  await until(`a wrapped seed of ${slot}`, 60_000, async () => {
+    const log = await readFile(cluster.layout.log(slot), 'utf8');
+    const own = log.slice(log.lastIndexOf('own evidence verified'));
+    return own.split('"seed wrapped"').length > seeds && own.includes('"journal opened"');
+  });
+  // An earlier journal has the seed under the key of the earlier processor or firmware.
+  await until(`a single journal of ${slot}`, 60_000, async () => {
+    const data = cluster.layout.data(slot);
+    const files = await readdir(data, { recursive: true }).catch(() => []);
+    const stored = files.filter((file) => /\.(wal|snap)$/.test(file));
+    return new Set(stored.map((file) => dirname(file))).size === 1;
+  });
+}
+
 function stepsOf(test: DeploymentUnderTest) {
   const { path, key, witan, pod } = recoverySteps(test);
   const cluster = (): DevCluster => test.current.cluster;
@@ -42,22 +58,8 @@ function stepsOf(test: DeploymentUnderTest) {
     const { ownerKeyFile, options } = test.current;
     await test.current.witan([...argv, '--owner-key', ownerKeyFile, ...options]);
   };
-  /** Waits until each slot's current process has wrapped so many seeds. */
   const expectServing = async (seeds = 1): Promise<void> => {
-    for (const slot of SLOTS) {
-      await until(`a wrapped seed of ${slot}`, 60_000, async () => {
-        const log = await readFile(cluster().layout.log(slot), 'utf8');
-        const own = log.slice(log.lastIndexOf('own evidence verified'));
-        return own.split('"seed wrapped"').length > seeds && own.includes('"journal opened"');
-      });
-      // An earlier journal has the seed under the key of the earlier processor or firmware.
-      await until(`a single journal of ${slot}`, 60_000, async () => {
-        const data = cluster().layout.data(slot);
-        const files = await readdir(data, { recursive: true }).catch(() => []);
-        const stored = files.filter((file) => /\.(wal|snap)$/.test(file));
-        return new Set(stored.map((file) => dirname(file))).size === 1;
-      });
-    }
+    for (const slot of SLOTS) await waitUntilWrapped(cluster(), slot, seeds);
     await waitUntilServing(cluster());
   };
   const expectStuck = (code: string) =>
