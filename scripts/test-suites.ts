@@ -48,7 +48,7 @@ export const SLOW: readonly string[] = [
   'packages/initializer/test/{renewer/renew,renewer/reload,own-cluster,traefik}.test.ts',
   'packages/initializer/test/{run,renewer/token-files,renewer/workload-api}.test.ts',
   'packages/journal/test/{crash,damage,device-crash}.test.ts',
-  'packages/kubernetes/test/{admission-policy,alerts,attacks,holes}.test.ts',
+  'packages/kubernetes/test/{admission-policy,alerts,attacks,holes,random}.test.ts',
   'packages/oci/test/real-registry.test.ts',
   'packages/kubernetes/test/policy/{agent-outcomes,hosts,recordings}.test.ts',
   'packages/raft-ts/test/pack.test.ts',
@@ -57,7 +57,7 @@ export const SLOW: readonly string[] = [
   'test/bench/test/**',
   'test/fuzz/fuzz.test.ts',
   'test/mutants/**',
-  'test/repository/{interrupted,released,tools}.test.ts',
+  'test/repository/{interrupted,reference,released,tools}.test.ts',
 ];
 
 /** Packages without I/O. Their test files share processes, so modules are loaded once. */
