@@ -34,6 +34,7 @@ it('gives each flag the same short form in all commands', () => {
 it('shows --key only for keys that approve nothing', () => {
   const showing = leavesOf(tree).filter((command) => /^ +--key /m.test(helpOf(command)));
   const expected = [
+    'application grant',
     'backup restore',
     'backup verify',
     'connect',
@@ -56,6 +57,7 @@ it.each([
   ['status', '--timeout 5min', { timeout: '5min' }],
   ['evidence gpu-values', '--ocsp-max-age 2d', { ocspMaxAge: '48' }],
   ['endorsements export', '--max-age 48h', { maxAge: '2' }],
+  ['certificate request', '--key a --tls-key b', { ownerKey: ['a'], tlsKey: 'b' }],
   ['dev up', '--slots 5', { replicas: '5' }],
 ])('%s reads %s', (path, flags, expected) => {
   const command = leavesOf(commandTree()).find((one) => pathOf(one) === path);

@@ -65,7 +65,7 @@ const USAGE_ERRORS = {
   CLI_CALL_NOT_ALLOWED:
     'the Service does not allow calls from this application; add the application to its annotation witan.dev/callers, and set that first',
   CLI_CERTIFICATE_KEY_EXISTS:
-    'this certificate already has a key, which stays; renew with its earlier request, pass the output of witan secret get as --key, or choose a new name for a new key',
+    'this certificate already has a key, which stays; renew with its earlier request, pass the output of witan secret get as --tls-key, or choose a new name for a new key',
   CLI_CERTIFICATE_REGRESSES:
     'the chain is older than the current one or lacks one of its names, and nothing was sent; check the file, or pass the named option',
   CLI_CERTIFICATE_UNUSABLE:

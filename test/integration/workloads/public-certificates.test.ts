@@ -72,11 +72,11 @@ beforeAll(async () => {
 
 it('imports a key and a chain with separate approvals', NEEDS_CA, async () => {
   const propose = request(csr, ...NAMES, '--propose');
-  expect((await witan(...propose, alice)).stdout).toContain('--key');
+  expect((await witan(...propose, alice)).stdout).toContain('--tls-key');
   expect((await witan(...request(csr, ...NAMES, alice))).stdout).toContain('CLI_THRESHOLD_NOT_MET');
   expect(existsSync(csr)).toBe(false);
-  expect(await must(...propose, `--key=${key}`, alice)).toMatchObject({ inEffect: false });
-  expect(await must(...propose, `--key=${key}`, bob)).toMatchObject({ inEffect: true });
+  expect(await must(...propose, `--tls-key=${key}`, alice)).toMatchObject({ inEffect: false });
+  expect(await must(...propose, `--tls-key=${key}`, bob)).toMatchObject({ inEffect: true });
   const chain = ca.issue(csr, [-80, 10]);
   const { proposal } = await must(...set(chain, '--propose', alice));
   const approve = ['approve', `--proposal=${String(proposal)}`, bob, '--from-file'];
@@ -129,12 +129,12 @@ it('refuses bad keys and chains, and changes nothing (I10)', NEEDS_CA, async () 
   const [other, narrow, good] = [newPath(), newPath(), ca.issue(csr)];
   await must('certificate', 'request', 'shop/other', `--out=${other}`, ...NAMES, alice, bob);
   const before = await must('secret', 'list');
-  await must(...request(narrow, '--name=a.shop.example.com', `--key=${key}`));
+  await must(...request(narrow, '--name=a.shop.example.com', `--tls-key=${key}`));
   const reversed = read(good)
     .split(/(?=-----BEGIN)/)
     .toReversed()
     .join('');
-  const withKey = (file: string): string[] => set(good, `--key=${file}`);
+  const withKey = (file: string): string[] => set(good, `--tls-key=${file}`);
   const cases: readonly (readonly [readonly string[], string])[] = [
     [set(csr), 'CLI_CERTIFICATE_UNUSABLE'],
     [set(key), 'CLI_CERTIFICATE_UNUSABLE'],
@@ -153,7 +153,7 @@ it('refuses bad keys and chains, and changes nothing (I10)', NEEDS_CA, async () 
       'a certificate for the key',
     ],
     [request(newPath(), ...NAMES), 'CLI_CERTIFICATE_KEY_EXISTS'],
-    [request(key, ...NAMES, `--key=${key}`), 'CLI_FILE_EXISTS'],
+    [request(key, ...NAMES, `--tls-key=${key}`), 'CLI_FILE_EXISTS'],
     [request(newPath(), '--name=https://example.com'), 'a host name'],
     [['secret', 'set', 'shop/tls/tls.crt', `--from-file=${csr}`], 'witan certificate set'],
   ];
@@ -171,7 +171,7 @@ it('reports a deleted key, which one change restores with its chain', NEEDS_CA, 
   await must('secret', 'delete', 'shop/tls/tls.key', alice, bob);
   expect(await finding()).toBe('failed');
   const both = fileWith(read(key) + read(ca.issue(csr)));
-  const { proposal } = await must(...set(both, `--key=${both}`, '--propose', alice));
+  const { proposal } = await must(...set(both, `--tls-key=${both}`, '--propose', alice));
   await must('approve', `--proposal=${String(proposal)}`, `--from-file=${both}`, bob);
   expect(await finding()).toBe('ok');
 });
@@ -183,7 +183,7 @@ it('discards a stored key only if every approver says so (I16)', NEEDS_CA, async
     'set',
     'shop/other',
     `--chain=${both}`,
-    `--key=${both}`,
+    `--tls-key=${both}`,
     '--propose',
   ];
   expect((await witan(...replace, alice)).stdout).toContain('CLI_CERTIFICATE_KEY_EXISTS');

@@ -60,7 +60,7 @@ export function checkReplacement(
   const expected = key === undefined ? stored.keyFingerprint : keyFingerprintOf(key);
   const found = keyFingerprintOf(leaf.publicKey);
   if (expected === undefined)
-    throw unusable('--key, or a key from witan certificate request', 'no key under this name');
+    throw unusable('--tls-key, or a key from witan certificate request', 'no key under this name');
   if (found !== expected)
     throw unusable(`a certificate for the key ${expected}`, `the key ${found}`);
   if (!replaceKey) refuseOtherKey(stored, leaf.publicKey);

@@ -142,7 +142,8 @@ it('lets an owner inherit no option, tag, claim, secret or binding', async () =>
     }),
   );
   expect([state.revision.isIgnored, state.revision.secrets.size]).toEqual([undefined, 0]);
-  const options = await withInherited({ namespace: 'default' }, state.revisions.inherited);
+  const flags = { namespace: 'default', shares: true, policy: true };
+  const options = await withInherited(flags, state.revisions.inherited);
   expect(options).toMatchObject({ exposeSecret: [], logReaderKeys: [] });
   let given: Partial<GenerateOptions> = {};
   const { next } = await generateRevision({} as Session, state, options, {

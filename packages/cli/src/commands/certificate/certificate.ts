@@ -28,7 +28,7 @@ import {
 } from '../secret/secret.ts';
 
 interface Options extends SecretChangeOptions {
-  readonly key?: string;
+  readonly tlsKey?: string;
 }
 
 const NAMES_MAX = 100;
@@ -46,7 +46,7 @@ export async function certificateRequest(
   const given = await readKey(options);
   if (given === undefined && (options.propose === true || options.prepare !== undefined))
     throw missingOption({
-      option: '--key',
+      option: '--tls-key',
       expected: `one key for all approvers, as from ${NEW_KEY}`,
     });
   const existed = await exists(out);
@@ -137,8 +137,8 @@ function domainsOf(given: readonly string[]): readonly string[] {
   return [...new Set(domains)];
 }
 
-async function readKey({ key }: Options): Promise<KeyObject | undefined> {
-  return key === undefined ? undefined : parseKey(await readText(key, 'private key'));
+async function readKey({ tlsKey }: Options): Promise<KeyObject | undefined> {
+  return tlsKey === undefined ? undefined : parseKey(await readText(tlsKey, 'private key'));
 }
 
 async function isRequest(path: string): Promise<boolean> {

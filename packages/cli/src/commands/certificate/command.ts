@@ -4,10 +4,10 @@ import { command, group, repeatable, required, type Definition } from '../define
 import { APPROVAL, CLUSTER } from '../flags.ts';
 
 const REQUEST_NOTES = `
-  CERTIFICATE is NAMESPACE/NAME. Without --key, the new key is written to no file. Keep the request
-  for renewals. A stored key is never replaced; given as --key, it signs another request.
+  CERTIFICATE is NAMESPACE/NAME. Without --tls-key, the new key is written to no file. Keep the
+  request for renewals. A stored key is never replaced; as --tls-key, it signs another request.
 
-  To approve separately, each owner runs the same command with --propose and the same --key file.`;
+  To approve separately, each owner runs the same command with --propose and the same --tls-key.`;
 
 const SET_NOTES = `
   Checks the chain's order, dates and names, and that it belongs to the key. Running pods present it
@@ -20,7 +20,7 @@ export const CERTIFICATE_COMMANDS: readonly Definition[] = [
     flags: {
       '--name <domain>': required(repeatable('DNS name of the certificate')),
       '--out <file>': required('file for the request, in PEM'),
-      '--key <file>': 'private key to import instead of a new one',
+      '--tls-key <file>': 'private key to import instead of a new one',
       ...APPROVAL,
       ...CLUSTER,
     },
@@ -33,8 +33,8 @@ export const CERTIFICATE_COMMANDS: readonly Definition[] = [
     description: 'import or renew a certificate chain',
     flags: {
       '--chain <file>': required('the certificate, followed by its issuers, in PEM'),
-      '--key <file>': 'private key to import in the same change',
-      '--replace-key': 'discard a stored key that differs from --key',
+      '--tls-key <file>': 'private key to import in the same change',
+      '--replace-key': 'discard a stored key that differs from --tls-key',
       '--drop-name <domain>': repeatable('name of the current certificate that may be missing'),
       '--allow-older': 'accept a certificate that was issued before the current one',
       ...APPROVAL,
