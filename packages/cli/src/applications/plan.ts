@@ -244,9 +244,9 @@ async function heirsIn(
       heirs.push({ name, former, generation: generation - 1 });
     open.delete(name);
   }
-  if (!recorded.needsSearch) return heirs;
+  if (recorded.searchFrom === undefined) return heirs;
   const history = await openHistory(context, options, client);
-  for await (const { generation, manifest } of bytesBefore(history, deployment.mark.generation)) {
+  for await (const { generation, manifest } of bytesBefore(history, recorded.searchFrom + 1)) {
     for (const [name, { application }] of open) {
       const former = contentsOf(manifest).workloads.get(name);
       if (!hasKeys(former)) continue;
@@ -300,17 +300,14 @@ async function retiredItems(
   };
   const recorded = await removalsOf({ context, client, deployment }, 'retired', [...open.keys()]);
   for (const [id, { generation }] of recorded.found) report(id, generation);
-  if (!recorded.needsSearch) return retired;
+  if (recorded.searchFrom === undefined) return retired;
   const itemsOf = (workloads: readonly Workload[]) =>
     acceptedIn({ coordinators: [], workloads }, nodeCrypto);
   const history = await openHistory(context, options, client);
-  let later = deployment.manifest;
-  for await (const { generation, manifest } of manifestsBefore(
-    history,
-    deployment.mark.generation,
-  )) {
+  let later: ValidatedManifest | undefined;
+  for await (const { generation, manifest } of manifestsBefore(history, recorded.searchFrom + 1)) {
     const all = [...manifest.workloads.values()];
-    const staying = all.filter(({ name }) => later.workloads.has(name));
+    const staying = all.filter(({ name }) => later?.workloads.has(name) === true);
     for (const id of itemsOf(staying).keys()) if (open.has(id)) report(id, generation + 1);
     for (const id of itemsOf(all).keys()) open.delete(id);
     if (open.size === 0) break;

@@ -18,17 +18,17 @@ const notified = new WeakSet<Client>();
 /**
  * Tells the user if the answer may be incomplete.
  *
- * @returns also whether earlier manifests may show more, because the cluster began to record
- *   removals only lately, or has not yet
+ * @returns also the newest generation to search, if manifests from before the cluster's records
+ *   may show more. Later ones are not needed, so releases cannot end the search (I17)
  */
 export async function removalsOf(
   { context, client, deployment }: Asked,
   kind: RemovalKind,
   ids: readonly string[],
-): Promise<Pick<Removals, 'found'> & { readonly needsSearch: boolean }> {
+): Promise<Pick<Removals, 'found'> & { readonly searchFrom?: number }> {
   const { found, unknownUpTo } = await client.getRemovals(kind, ids);
   // The first manifest removes nothing.
-  if (unknownUpTo <= 1 || ids.every((id) => found.has(id))) return { found, needsSearch: false };
+  if (unknownUpTo <= 1 || ids.every((id) => found.has(id))) return { found };
   const { generation } = deployment.mark;
   const fitting = Math.floor(MANIFESTS_KEPT_BYTES_MAX / deployment.manifest.bytes.byteLength);
   const unchecked = Math.min(unknownUpTo, generation - Math.min(MANIFESTS_KEPT_MAX, fitting) + 1);
@@ -39,5 +39,10 @@ export async function removalsOf(
         'Check that this update brings back no owner, image or workload of that time.\n',
     );
   }
-  return { found, needsSearch: generation - unknownUpTo < SEARCHED_MAX };
+  if (kind === 'application') return { found };
+  const searchFrom = Math.min(unknownUpTo, generation);
+  const isAvailable =
+    generation - searchFrom < SEARCHED_MAX ||
+    (await client.getManifests({ from: searchFrom, to: searchFrom })).length > 0;
+  return isAvailable ? { found, searchFrom } : { found };
 }

@@ -77,17 +77,18 @@ async function isCurrent(
 async function returningIn(asked: Asked, next: ValidatedManifest): Promise<readonly Accepted[]> {
   const added = [...addedBy(asked.deployment.manifest, next)];
   const returning: Accepted[] = [];
-  let formers: readonly ValidatedManifest[] | undefined;
+  const formers = new Map<number, readonly ValidatedManifest[]>();
   const byKind = Map.groupBy(added, ([, { kind }]) =>
     kind === 'owner' || kind === 'coordinator' ? 'removed' : 'replaced',
   );
   for (const [kind, items] of byKind) {
-    const { found, needsSearch } = await removalsOf(
+    const { found, searchFrom: to = 0 } = await removalsOf(
       asked,
       kind,
       items.map(([id]) => id),
     );
-    const searched = needsSearch ? (formers ??= await asked.client.getManifests()) : [];
+    if (to > 0 && !formers.has(to)) formers.set(to, await asked.client.getManifests({ to }));
+    const searched = formers.get(to) ?? [];
     const accepted = searched.map((one) => acceptedIn(one, nodeCrypto));
     const isFormer = (id: string): boolean =>
       accepted.some((one) => one.has(id)) && (kind === 'removed' || wasReplaced(id, searched));

@@ -344,7 +344,7 @@ export class FullRecovery {
   #isConfirmed({ machine, seed }: RecoverableLog, reading: KeeperReading | undefined): boolean {
     const authorised = this.#authorised(seed);
     const keeper = isGivenUp(FLOOR_KEEPER_GIVEN_UP, authorised) ? undefined : reading;
-    return isConfirmed(machine, { ...authorised, keeper }, this.#options.crypto);
+    return isConfirmed(machine, { ...authorised, keeper }, this.#options);
   }
 
   #manifestOf(machine: StateMachine): ValidatedManifest | undefined {
@@ -447,7 +447,7 @@ export class FullRecovery {
   /** Why recovering this state would lose changes. */
   #loss({ isBackup, machine, held }: RecoverableLog): RecoveryObstacle | undefined {
     if (isBackup) return { code: 'STATE_MISSING', slots: [changesAfter(held)] };
-    return forkedFloor(machine, this.#authorisations.all(), this.#options.crypto);
+    return forkedFloor(machine, this.#authorisations.all(), this.#options);
   }
 
   /** Why an unconfirmed state may be forged and must not be recovered at all. */

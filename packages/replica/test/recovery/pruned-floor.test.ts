@@ -5,6 +5,7 @@ import {
   key,
   nodeCrypto,
   owner,
+  parse,
   reopened,
   restored,
   setManifest,
@@ -13,6 +14,8 @@ import {
 import { expect, it } from 'vitest';
 import { forkedFloor, isConfirmed } from '../../src/recovery/confirmation.ts';
 import type { Authorisation } from '../../src/recovery/decide-recovery.ts';
+
+const OPTIONS = { crypto: nodeCrypto, machine: { crypto: nodeCrypto, parseManifest: parse } };
 
 function updated(state: State): State {
   applyNext(state, setManifest(state, undefined, { requestKey: key(state.generation) }));
@@ -24,12 +27,12 @@ it('accepts the history that the floor is part of, and refuses a fork from befor
   const seen = updated(restored(before));
   const given = [{ owner: owner.fingerprint, floor: seen.floor() } as Authorisation];
   const obstacleOf = (state: State) => {
-    const { clusterId, generation, transitions, recoveries, historyKeys } = state;
+    const { clusterId, generation, transitions, recoveries, historyKeys, sections } = state;
     const pruned = { transitions: transitions.toSpliced(1, 1), manifestBytes: () => undefined };
-    const history = { clusterId, generation, recoveries, historyKeys, ...pruned };
+    const history = { clusterId, generation, recoveries, historyKeys, sections, ...pruned };
     const witnesses = { keeper: undefined, authorisations: given, unproven: [], shareThreshold: 1 };
-    expect(isConfirmed(history, witnesses, nodeCrypto)).toBe(false);
-    return forkedFloor(history, given, nodeCrypto);
+    expect(isConfirmed(history, witnesses, OPTIONS)).toBe(false);
+    return forkedFloor(history, given, OPTIONS);
   };
   expect(obstacleOf(updated(reopened(seen)))).toBeUndefined();
   expect(obstacleOf(updated(updated(reopened(before))))).toMatchObject({ code: 'BELOW_FLOOR' });
