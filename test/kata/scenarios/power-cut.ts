@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JsonObject } from '@bufbuild/protobuf';
-import { COORDINATORS, until } from '@witan/suite';
+import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { AGENT, codecOf, isRefusal } from '../agent.ts';
 import { clusterOf, NATIVE_CLASS, WAIT_MS } from '../cluster.ts';
 import { installCoordinators } from '../coordinators.ts';
@@ -71,8 +71,9 @@ function host(rig: Rig, hypervisor: Hypervisor, pod: string, replies: Reply[]): 
 }
 
 /** @returns the names of the pods, each of which has a new guest */
-async function cutPower(rig: Rig, hypervisor: Hypervisor, earlier: number): Promise<string[]> {
-  const pods = [...new Set(hypervisor.guests.slice(earlier).map(({ pod }) => pod))];
+async function cutPower(rig: Rig, hypervisor: Hypervisor, owner: Owner): Promise<string[]> {
+  // The shop's catalogue is not confidential.
+  const pods = (await owner.cluster.pods('app!=catalogue')).map(({ metadata }) => metadata.name);
   const lost = pods.map((pod) => hypervisor.guestOf(pod));
   await Promise.all(
     REPLICAS.map(async (pod) => {
@@ -93,7 +94,6 @@ export async function powerCutScenario(rig: Rig): Promise<string | undefined> {
   compile('guest/sev-guest.c', join(rig.directory, 'sev-guest'));
   const { hypervisor } = await clusterOf(rig);
   isolateDevices();
-  const earlier = hypervisor.guests.length;
   const replies: Reply[] = [];
   hypervisor.interceptor = (pod) => host(rig, hypervisor, pod, replies);
   try {
@@ -106,7 +106,7 @@ export async function powerCutScenario(rig: Rig): Promise<string | undefined> {
     const before = await step('an order crossed the mesh', () => order(owner));
     for (const pod of REPLICAS) await logMatching(owner, pod, 'coordinator', /"seed wrapped"/);
     const { epoch } = await leaderOf(owner);
-    const pods = await step('every guest lost power', () => cutPower(rig, hypervisor, earlier));
+    const pods = await step('every guest lost power', () => cutPower(rig, hypervisor, owner));
     await step('the shop took an order again, with the same CA and secrets', async () => {
       assert.equal(await order(owner), before);
     });
