@@ -1,10 +1,16 @@
 /** Checks of the history reach past deployers' pruned releases, but not past a forgery (I17). */
 import { generation, sha256Hex } from '@witan/core';
 import * as format from '@witan/manifest';
-import { bytesOf, draftManifest, signWith, type TestKey } from '@witan/manifest/testing';
+import { bytesOf, draftManifest, parse, signWith, type TestKey } from '@witan/manifest/testing';
 import { retainedManifest } from '@witan/state-machine';
 import { beforeAll, expect, it } from 'vitest';
 import { removalsOf } from '../../../packages/cli/src/checks/removals.ts';
+import {
+  fetchManifests,
+  type ManifestsOfHistory,
+} from '../../../packages/client/src/responses/manifests.ts';
+import { checkOwnerApprovals } from '../../../packages/client/src/verify/checks/approvals.ts';
+import { historyPage } from '../../../packages/coordinator/src/services/trust/whole-history.ts';
 import { forkedFloor, type History } from '../../../packages/replica/src/recovery/confirmation.ts';
 import { OWNER_UPDATES } from '../../../packages/state-machine/src/state/tables/owner-updates.ts';
 import * as teams from '../../../packages/state-machine/test/deployers/support.ts';
@@ -86,6 +92,27 @@ it.each([4, 6])("refuses a thief's owners, set with the approvals of generation 
   const transitions = [...state.transitions, { transition, signature }];
   format.verifyHistory(transitions, keys, crypto);
   expect(recover([shop], { transitions })).toBe('BELOW_FLOOR');
+});
+
+it("verifies the owners' earlier updates, and both ends of the releases (I6)", async () => {
+  const history = format.verifyHistory(state.transitions, keys, crypto);
+  const unary = (_: unknown, range: never) => ({ records: historyPage(state, range, Infinity) });
+  const attempt = { connection: { unary }, timeoutMs: 1 };
+  const manifests: ManifestsOfHistory = new Map();
+  // The state machine's fixture only imitates reference values.
+  await fetchManifests(attempt as never, history, manifests, { crypto } as never, (one) =>
+    parse(one),
+  );
+  const missing = history.hashes.flatMap((hash, at) => (manifests.has(hash) ? [] : at + 1));
+  expect(missing).toEqual([2, 6, 7, 8]);
+  const settled = [{ history: { history, keys, mark: state.floor() } }];
+  const check = () => checkOwnerApprovals({ settled, manifests } as never);
+  expect(check().detail).toContain('up to generation 9 as recorded');
+  for (const edits of [{ 'workloads/shop/dnsNames': [] }, pods('blog')]) {
+    const { manifest } = signed(teams.teamState(), 'shop', [], edits);
+    manifests.set(history.hashes[2] ?? expect.fail(), parse(manifest));
+    expect(check()).toMatchObject({ code: 'DEPLOYER_NOT_ALLOWED' });
+  }
 });
 
 it('searches for unrecorded removals while their manifests are retained (I15)', async () => {

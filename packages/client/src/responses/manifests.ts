@@ -6,6 +6,7 @@ import {
   checkHistorySignature,
   generationsIn,
   GENERATION_MAX,
+  releasedIn,
   type ValidatedManifest,
   type VerifiedHistory,
 } from '@witan/manifest';
@@ -32,25 +33,34 @@ interface Reading<Part> {
   readonly read: (bytes: Uint8Array, crypto: Crypto) => Part;
   /** The lowest generation to fetch. */
   readonly oldest: number | undefined;
+  /** Whether deployers of the later manifest set a generation. */
+  readonly isRelease?: (generation: number, later: Part | undefined) => boolean;
 }
 
 /** `fetchManifestParts` for an owner, who reads whole manifests. */
 export function fetchManifests(
   attempt: Attempt,
-  history: Pick<VerifiedHistory, 'hashes'>,
+  history: VerifiedHistory,
   found: ManifestsOfHistory,
   settings: AppraisalSettings,
+  read: Reading<ValidatedManifest>['read'] = readManifest,
 ): Promise<void> {
+  const transitions = new Map(history.transitions.map((one) => [Number(one.generation), one]));
   return fetchManifestParts(attempt, history, found, settings, {
     ask: askAsOwner,
-    read: readManifest,
+    read,
     oldest: undefined,
+    isRelease(generation, later) {
+      const transition = transitions.get(generation);
+      return transition !== undefined && releasedIn(transition, later) !== undefined;
+    },
   });
 }
 
 /**
  * Adds the manifests that are not among `found` yet, from the newest down to the first one that the
  * replica does not keep. One request for each, because a manifest may fill half a message.
+ * Pruned releases are skipped, because the owners' manifests before them are retained (I17).
  *
  * @param history verified; manifests of transitions whose hashes it does not have are left out
  * @throws ClientError CLIENT_HISTORY_INVALID for a manifest that its transition does not name,
@@ -61,13 +71,18 @@ export async function fetchManifestParts<Part>(
   { hashes }: Pick<VerifiedHistory, 'hashes'>,
   found: Map<Sha256Hex, Part>,
   { crypto }: AppraisalSettings,
-  { ask, read, oldest = 1 }: Reading<Part>,
+  { ask, read, oldest = 1, isRelease }: Reading<Part>,
 ): Promise<void> {
   const endsAtMs = performance.now() + timeoutMs;
+  let later: Part | undefined;
+  let isInGap = false;
   for (const generation of generationsIn({ hashes }).toReversed()) {
     if (generation < oldest) return;
     const hash = hashes[generation - 1];
-    if (hash === undefined || found.has(hash)) continue;
+    if (hash === undefined || (isInGap && isRelease?.(generation, later) === true)) continue;
+    isInGap = false;
+    later = found.get(hash) ?? later;
+    if (found.has(hash)) continue;
     const number = BigInt(generation);
     const wire = await ask(
       connection,
@@ -75,13 +90,18 @@ export async function fetchManifestParts<Part>(
       { timeoutMs: Math.max(1, endsAtMs - performance.now()) },
     );
     const [record] = wire.records;
-    if (record === undefined || record.manifest.byteLength === 0) return;
+    if (record === undefined || record.manifest.byteLength === 0) {
+      if (isRelease?.(generation, later) !== true) return;
+      isInGap = true;
+      continue;
+    }
     const { transition } = transitionFromWire(record.transition);
     const check = `manifest of generation ${generation}`;
     refuseOther(check, hash, transitionHash(transition, crypto));
     const bytes = await unpackManifest(record.manifest);
     refuseOther(check, transition.manifestDigest, manifestDigest(bytes, crypto));
-    found.set(hash, read(bytes, crypto));
+    later = read(bytes, crypto);
+    found.set(hash, later);
   }
 }
 

@@ -16,24 +16,37 @@ export function ownerOnlyFields(
   next: ValidatedManifest,
   application: string,
 ): readonly string[] {
-  const before = jsonOf(active.bytes);
-  const after = jsonOf(next.bytes);
-  const allowed = new Set<string>();
   // A pod that names no workload is refused if it matches two.
   const reserved = new Set(
     [...active.workloads.values()]
       .filter((one) => one.application !== application)
       .flatMap(digestsIn),
   );
+  return fieldsBeyondReleases(active, next, new Set([application]), reserved);
+}
+
+/** As `ownerOnlyFields`, for any number of releases, during which a digest can become free. */
+export function fieldsBeyondReleases(
+  active: ValidatedManifest,
+  next: ValidatedManifest,
+  applications: ReadonlySet<string>,
+  reserved: ReadonlySet<string> = new Set(),
+): readonly string[] {
+  const before = jsonOf(active.bytes);
+  const after = jsonOf(next.bytes);
+  const allowed = new Set<string>();
   for (const now of next.workloads.values()) {
     const then = active.workloads.get(now.name);
-    if (then?.application !== application || platformsOf(then) !== platformsOf(now)) continue;
+    if (then?.application === undefined || !applications.has(then.application)) continue;
+    if (platformsOf(then) !== platformsOf(now)) continue;
     const listed = new Set(digestsIn(then));
     if (digestsIn(now).every((one) => listed.has(one) || !reserved.has(one)))
       allowed.add(keyPath(keyPath('workloads', now.name), 'referenceValues'));
   }
-  if (keepsApproved(active.applications.get(application), next.applications.get(application)))
-    allowed.add(keyPath('applications', application));
+  for (const application of applications) {
+    if (keepsApproved(active.applications.get(application), next.applications.get(application)))
+      allowed.add(keyPath('applications', application));
+  }
   return changedFields({ applications: {}, ...before }, { applications: {}, ...after }, allowed);
 }
 

@@ -17,6 +17,8 @@ import {
 import { GENERATION_MAX, TRANSITIONS_KEPT } from '../limits.ts';
 import { checkScope, digestsOf, signersLike, statementIn } from '../approvals/scoped.ts';
 import { statementBytes, type ScopeStatement } from '../approvals/statement.ts';
+import { deployerOf } from '../document/deployers.ts';
+import { fieldsBeyondReleases } from '../document/release.ts';
 import { DEPLOYERS_SCOPE } from '../document/scopes.ts';
 import type { ValidatedManifest } from '../document/types.ts';
 
@@ -125,6 +127,41 @@ export function checkApprovalsOfHistory(
     checkApprovalsAt(itemPath('transitions', generation - 1), approvalBytes(subject), check);
     return [];
   });
+}
+
+/** The application whose deploy key a transition names. This verifies nothing. */
+export function releasedIn(
+  transition: Transition,
+  manifest?: ValidatedManifest,
+): string | undefined {
+  const signer = deployerOf(manifest, transition.approvals[0]?.ownerFingerprint);
+  return signer && statementIn(transition) ? signer.application : undefined;
+}
+
+/**
+ * Compares the manifests at both ends of each run of releases whose own manifests are pruned.
+ *
+ * @throws ManifestError DEPLOYER_NOT_ALLOWED
+ */
+export function checkPrunedReleases(
+  { transitions }: VerifiedHistory,
+  manifestOf: (generation: number) => ValidatedManifest | undefined,
+): void {
+  let from = 0;
+  for (const [at, { generation }] of transitions.entries()) {
+    const next = manifestOf(generation);
+    if (next === undefined) continue;
+    const run = transitions.slice(from, at + 1);
+    from = at + 1;
+    const start = generation - run.length;
+    const before = run.length > 1 && run[0]?.generation === start + 1 && manifestOf(start);
+    if (!before) continue;
+    const released = run.flatMap((one) => releasedIn(one, before) ?? releasedIn(one, next) ?? []);
+    if (released.length < run.length) continue;
+    const [path] = fieldsBeyondReleases(before, next, new Set(released));
+    if (path !== undefined)
+      throw refused('DEPLOYER_NOT_ALLOWED', generation, `only releases since ${start}`, path);
+  }
 }
 
 /** No scoped approval may be older than the last change of its scope or of its signers (I15). */

@@ -7,6 +7,7 @@ import { nodeCrypto } from '@witan/keys';
 import {
   ManifestError,
   checkApprovalsOfHistory,
+  checkPrunedReleases,
   checkSeedApprovals,
   type Transition,
 } from '@witan/manifest';
@@ -26,6 +27,7 @@ export function checkOwnerApprovals({ settled, manifests }: VerifyFacts): Outcom
   try {
     const added = { ...history, transitions: addedTo(longest.history) };
     checkApprovalsOfHistory(added, manifestOf, nodeCrypto);
+    checkPrunedReleases(added, manifestOf);
     const unknown = checkSeedApprovals(keys.links, history, manifestOf, nodeCrypto);
     const owners = manifestOf(Math.max(1, newest.generation - 1))?.owners ?? [];
     const last = recordedUpTo(longest.history, manifests);
