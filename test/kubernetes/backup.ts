@@ -19,15 +19,16 @@ export async function checkBackup(fixture: KubernetesFixture): Promise<void> {
     assert.match(await doctor(owner), /warning +backup.*\n.*witan backup schedule/);
     writeFileSync(owner.path('shop.backup'), await scheduledBackup(owner));
     assert.match(await doctor(owner), /ok +backup/);
-    const issued = await issuedIdentities(owner);
+    const saved = new Date();
     // The pods see more than the backup has.
     await owner.ask(['rotate', 'mesh-ca', 'prepare', '--owner-key', owner.keyFile]);
-    await renewed(owner, issued);
+    await renewed(owner, saved);
     const pods = await podsOf(owner);
 
     await loseCoordinators(owner);
+    const lost = new Date();
     await restore(owner, coordinators, 2);
-    await renewed(owner, issued);
+    await renewed(owner, lost);
     assert.equal(await podsOf(owner), pods, 'no application pod was restarted');
 
     await cluster.remove();
@@ -48,7 +49,6 @@ export async function checkRestoreAfterScale(fixture: KubernetesFixture): Promis
     await cluster.apply(three);
     await owner.witan(['deploy', '-f', example('talk.yaml'), '--namespace', cluster.namespace]);
     await owner.ask(['backup', 'save', 'shop.backup']);
-    const issued = await issuedIdentities(owner);
     await owner.ask(['backup', 'schedule']);
     await owner.witan(['scale', '5']);
     // The job accepts the new Coordinators.
@@ -66,6 +66,7 @@ export async function checkRestoreAfterScale(fixture: KubernetesFixture): Promis
 
     // Into the latest installation: the pods keep running.
     await loseCoordinators(owner);
+    const lost = new Date();
     await cluster.apply(await extract('five'));
     await cluster.ready(COORDINATORS, 5);
     const argv = ['backup', 'restore', 'shop.backup', '--key', owner.keyFile, '--accept-loss'];
@@ -76,7 +77,7 @@ export async function checkRestoreAfterScale(fixture: KubernetesFixture): Promis
     await owner.witan(['scale', '5']);
     await cluster.ready(COORDINATORS, 5);
     await owner.ask(['doctor']);
-    await renewed(owner, issued);
+    await renewed(owner, lost);
     assert.equal(await podsOf(owner), pods, 'no application pod was restarted');
 
     // Into the backup's own installation.
@@ -163,17 +164,20 @@ async function restore(owner: Owner, coordinators: string, epoch: number): Promi
   assert.match(await owner.ask(['verify']), /OWNERS GAVE UP/);
 }
 
-async function renewed(owner: Owner, issued: number): Promise<void> {
-  await until('both running pods to renew', 240_000, async () =>
-    (await issuedIdentities(owner)) >= issued + 2 ? true : undefined,
-  );
-}
-
-async function issuedIdentities(owner: Owner): Promise<number> {
-  const { replicas } = JSON.parse(await owner.ask(['status', '--json'])) as {
-    readonly replicas: readonly { readonly issuedIdentities?: number }[];
-  };
-  return Math.max(...replicas.map((replica) => replica.issuedIdentities ?? 0));
+/** Reads the pods' logs, because a restore resets the cluster's count of certificates. */
+async function renewed({ cluster }: Owner, since: Date): Promise<void> {
+  const options = ['--container=witan-renewer', `--since-time=${since.toISOString()}`];
+  for (const name of ['client', 'server']) {
+    let log = '';
+    await until(
+      () => `the ${name} to renew: ${log.slice(-1_000)}`,
+      240_000,
+      async () => {
+        log = await cluster.kubectl('logs', `deployment/${name}`, ...options);
+        return log.includes('certificate of generation') || undefined;
+      },
+    );
+  }
 }
 
 /** The names and restart counts of the application pods. */
