@@ -1,19 +1,18 @@
 /** The `grant-read` command: the update threshold lets one owner read some values for a while. */
-import { field, unixMillis, type Epoch, type Sha256Hex, type UnixMillis } from '@witan/core';
+import { field, unixMillis, type Sha256Hex } from '@witan/core';
 import {
-  IMPORTED_NAME_CHARS_MAX,
   READ_CHANGE,
   READ_GRANT_HOURS,
   REVISIONS_SINCE,
   type ReadAction,
   type ValueRef,
 } from '@witan/manifest';
-import type { Section } from '../../encoding/sections.ts';
 import { READ_GRANTS_MAX } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { refused } from '../refusals.ts';
 import { resetAttempts } from '../revisions/attempts.ts';
 import { findValue, type FoundValue } from '../revisions/content.ts';
+import { GRANTS } from '../tables/read-grants.ts';
 import type { StateView } from '../view.ts';
 import { approvedCommand } from './approved-command.ts';
 import type { ApprovedCommand, ApprovedCommandType } from './approved-command.ts';
@@ -29,30 +28,6 @@ export interface ReadGranted {
 
 /** The reader was granted one of the values after the owners signed. */
 export type GrantReadCode = 'READ_NUMBER_STALE';
-
-/** Covers one value, and no later value of the same name. */
-interface Grant extends Pick<FoundValue, 'name' | 'id'> {
-  readonly reader: Sha256Hex;
-  readonly epoch: Epoch;
-  readonly index: number;
-  readonly untilMs: UnixMillis;
-}
-
-/** The latest grants, oldest first. Expired ones stay, to prevent replay. */
-export const GRANTS: Section<readonly Grant[]> = {
-  tag: 31,
-  codec: field.list(
-    READ_GRANTS_MAX,
-    field.struct<Grant>({
-      name: field.text(IMPORTED_NAME_CHARS_MAX),
-      id: field.text(64),
-      reader: field.digest,
-      epoch: field.epoch,
-      index: field.u64,
-      untilMs: field.time,
-    }),
-  ),
-};
 
 /** Whether the reader may read all these values alone. */
 export function isGranted(

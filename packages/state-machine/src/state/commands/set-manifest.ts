@@ -45,7 +45,7 @@ import { forgetVolumes } from '../tables/erased-volumes.ts';
 import { nextShares } from '../tables/recovery-shares.ts';
 import { refused, type Refused, type Conflict } from '../refusals.ts';
 import { planRevisions, type RevisionsUpdate } from '../revisions/update.ts';
-import { GRANTS } from './grant-read.ts';
+import { GRANTS } from '../tables/read-grants.ts';
 import { PROCESSOR_KEYS, processorKeysAfter } from './use-processor-key.ts';
 import type { StateView } from '../view.ts';
 import { REQUEST_KEY } from '../../encoding/request-key.ts';

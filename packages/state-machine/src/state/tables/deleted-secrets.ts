@@ -4,7 +4,7 @@ import type { ValidatedManifest } from '@witan/manifest';
 import type { Section } from '../../encoding/sections.ts';
 import { PRUNING_SINCE } from '../../limits.ts';
 import type { MutableState } from '../commands/command-type.ts';
-import { GRANTS } from '../commands/grant-read.ts';
+import { GRANTS } from './read-grants.ts';
 import type { StateView } from '../view.ts';
 import { REVISIONS, type RevisionsView } from './revision-table.ts';
 
