@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { outdatedVersions } from '../../scripts/reference/version.ts';
@@ -103,11 +103,6 @@ it("copies the version from package.json, and leaves the dependencies' versions 
       },
     }),
   });
-  const manifest = readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8');
-  const root = tree(files('0.4.0'));
-  writeFileSync(
-    join(root, 'package.json'),
-    json({ ...JSON.parse(manifest), version: '1.0.0-rc.1' }),
-  );
+  const root = tree({ ...files('0.4.0'), 'package.json': json({ version: '1.0.0-rc.1' }) });
   expect(Object.fromEntries(outdatedVersions(root))).toEqual(files('1.0.0-rc.1'));
 });

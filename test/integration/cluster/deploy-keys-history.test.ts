@@ -62,7 +62,7 @@ function targetOf(state: State, available: readonly number[]): Target<SettledDep
 it('holds only deployers back while a recovery is unconfirmed (I12)', async () => {
   const machine = teamState();
   const clock = { now: () => CLOCK_MS };
-  const commands = new LeaderCommands({ crypto, clock, parseManifest: parse } as never);
+  const commands = new LeaderCommands({ crypto, clock, parseManifest: parse });
   const isHeld = async (by: TestKey, isUnconfirmed: boolean): Promise<boolean> => {
     const { manifest, approvals } = signed(machine, 'blog', [by], pods('blog'));
     const prepared = await commands.prepare(

@@ -176,7 +176,8 @@ it('is restored by shares that go to different replicas, with first owners', asy
   await upload(file('newest'));
   await submit(await shareOf('bob'), false, 0);
   await submit(await shareOf('carol'), false, 2);
-  await waitUntilServing(test.current.cluster);
+  const statuses = await waitUntilServing(test.current.cluster);
+  expect(statuses.map(({ epoch }) => epoch > 1)).toEqual([true, true, true]);
 });
 
 it('is restored by the CLI of 0.3.0 (I14)', { ...withRelease, timeout: 300_000 }, async () => {

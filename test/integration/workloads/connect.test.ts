@@ -40,7 +40,11 @@ async function sign(...argv: readonly string[]): Promise<void> {
 
 async function serve(pod: Pod, answer = (response: ServerResponse): unknown => response.end('hi')) {
   const sockets: TLSSocket[] = [];
-  const server = createServer(pod, (_, response) => void answer(response));
+  // With the pod's own certificate, a sidecar negotiates no protocol.
+  const server = createServer(
+    { ...pod, ALPNProtocols: [] },
+    (_, response) => void answer(response),
+  );
   server.on('secureConnection', (socket) => sockets.push(socket));
   onTestFinished(() => server.close().closeAllConnections());
   await once(server.listen(0, '127.0.0.1'), 'listening');
