@@ -67,6 +67,10 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
   [/^secret set --(?!file|config)/, '--from-file values.json --salt-file salt'],
   [/^secret set --config/, `--file ${EXAMPLE}`],
   [/^secret set --(from-file|salt-file)/, '--owner-key alice.pem'],
+  [/^application grant /, '--key bob.pub.pem'],
+  [/^application revoke /, '--all true'],
+  [/^certificate /, '<certificate> shop/tls --name shop.example --tls-key bob.key.pem --out csr'],
+  [/^certificate request --out/, '<certificate> blog/tls --owner-key alice.pem'],
   [/^backup /, '<file> backup'],
   [/^endorsements push /, '<file> bundle.json'],
   [/^logs /, '--key alice.pem'],
@@ -84,7 +88,7 @@ const COMPANIONS: readonly (readonly [RegExp, string])[] = [
   [/^install --azure-values/, '--hardened-image true'],
 ];
 
-/** These need more than this cluster has, such as Kubernetes, a mesh or a pending change. */
+/** These need more than this cluster has, such as Kubernetes, a mesh, a CA or a proposal. */
 const NOT_REACHED = new RegExp(
   `^(?:${[
     '(?:deploy|helm|upgrade|scale|volume|rollback|application remove|backup schedule) ',
@@ -93,7 +97,11 @@ const NOT_REACHED = new RegExp(
     'approvals --out',
     'doctor --owner-key',
     'evidence (?:gpu|azure)-values ',
-    'install --owner-key',
+    'install --(?:owner-key|recovery-owner)',
+    'application grant --out',
+    // As for application remove, this file is read only on first contact.
+    'application (?:grant|revoke|pause|resume) --manifest',
+    'certificate set --(?:tls-key|owner-key|prepare|attach)',
     'recover --owner-key',
     'backup extract --(?:settings|reference-values-from)',
     'evidence verify --event-log',
