@@ -114,7 +114,7 @@ export const PLANTED_IN_CUSTODY: readonly PlantedInCustody[] = [
     attack: 'retired-in-recovery',
     from: 1,
     file: CONFIRMATION,
-    changes: [['crypto) !== undefined) return false;', 'crypto) === null) return false;']],
+    changes: [['options) !== undefined) return false;', 'options) === null) return false;']],
   },
   {
     name: 'reopening-forgets-doubt',
