@@ -135,7 +135,8 @@ const COORDINATOR: Role = {
       /^(?:WITAN_ENDORSEMENTS_(?:MIRROR|OFFLINE|PROXY)|NO_PROXY)=/,
     ],
   ],
-  fromHost: ['WITAN_SLOT'],
+  // The second only selects a backup, which must still pass every check of a restore.
+  fromHost: ['WITAN_SLOT', 'WITAN_RESTORE_BACKUP'],
   mayMount: (path, mount) =>
     isEvidenceMount(path, mount) ||
     (path === SEV_GUEST_DEVICE && mount.source === path) ||
