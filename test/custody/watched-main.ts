@@ -32,11 +32,4 @@ registerHooks({
     return { format: 'module', source, shortCircuit: true };
   },
 });
-const { simulatedEvidenceProvider } = await import('@witan/tee-sim');
-const { run } = await import('@witan/coordinator');
-process.exitCode = await run({
-  argv: process.argv.slice(2),
-  env: process.env,
-  evidenceProvider: simulatedEvidenceProvider(),
-  profile: 'development',
-});
+await import('../../packages/tee-sim/src/guests/coordinator.ts');
