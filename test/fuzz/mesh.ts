@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { meshExcerpt, meshViewOf, readMesh, readReportedCall } from '@witan/manifest';
 import type { Mesh, MeshView } from '@witan/manifest';
-import { deniedCalls } from '../../packages/cli/src/commands/calls/denied.ts';
+import { deniedCalls } from '../../packages/cli/src/calls/denied.ts';
 import { virtualAddress } from '../../packages/initializer/src/mesh/addresses.ts';
 import { DNS_TYPE } from '../../packages/initializer/src/mesh/dns-message.ts';
 import { EgressNames } from '../../packages/initializer/src/mesh/egress-names.ts';

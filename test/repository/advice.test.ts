@@ -8,7 +8,7 @@ import { run } from '@witan/cli';
 import { KubernetesError } from '@witan/kubernetes';
 import { meshExcerpt, meshViewOf, readMesh, type ReportedCall } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
-import { deniedCalls } from '../../packages/cli/src/commands/calls/denied.ts';
+import { deniedCalls } from '../../packages/cli/src/calls/denied.ts';
 import { virtualAddress } from '../../packages/initializer/src/mesh/addresses.ts';
 import { EgressNames } from '../../packages/initializer/src/mesh/egress-names.ts';
 import { Rules } from '../../packages/initializer/src/mesh/proxy/rules.ts';

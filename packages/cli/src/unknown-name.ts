@@ -73,3 +73,8 @@ function distance(left: string, right: string): number {
   }
   return last[right.length] ?? Infinity;
 }
+
+/** An error that lists the existing slots. */
+export function unknownSlot(found: string, known: readonly string[]): CliError {
+  return unknownName('CLI_SLOT_UNKNOWN', 'the cluster has no slot of this name', { found, known });
+}

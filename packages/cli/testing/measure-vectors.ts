@@ -13,7 +13,7 @@ import { kataCommandLine } from '../src/kata/command-line.ts';
 import { snpLaunches } from '../src/kata/registers.ts';
 import { sizingOf } from '../src/kata/settings.ts';
 import { mergeToml, parseToml, type TomlValue } from '../src/kata/toml.ts';
-import { snpHostOf } from '../src/commands/evidence/measure.ts';
+import { snpHostOf } from '../src/evidence/launch-options.ts';
 import { stockConfiguration } from './kata-release.ts';
 
 /** The result of one case. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { INITDATA_ANNOTATION } from '@witan/manifest';
 import { COORDINATORS, runTemplate, type NodePower } from '@witan/suite';
-import type { Finding } from '../../../packages/cli/src/commands/doctor/findings.ts';
+import type { Finding } from '../../../packages/cli/src/diagnosis/findings.ts';
 import type { Operator } from './operator.ts';
 
 /** Gets the finding that names the cause. */

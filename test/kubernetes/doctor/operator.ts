@@ -1,7 +1,7 @@
 /** What an operator on call does: deploy, ask `witan doctor`, and run what it prints. */
 import assert from 'node:assert/strict';
 import { COORDINATORS, run, until, type Kubernetes, type Owner } from '@witan/suite';
-import type { Finding } from '../../../packages/cli/src/commands/doctor/findings.ts';
+import type { Finding } from '../../../packages/cli/src/diagnosis/findings.ts';
 import { findShare } from '../checks/life.ts';
 import { DB, PASSWORD, web } from './applications.ts';
 

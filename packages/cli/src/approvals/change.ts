@@ -32,7 +32,7 @@ import {
 } from '@witan/manifest';
 import { describeVersions } from '../output/leaves.ts';
 import type { Json } from '../output/printer.ts';
-import { usersOf } from '../secrets/users.ts';
+import { usersOf } from '../manifests/secret-users.ts';
 import { describeDiff } from './changes.ts';
 import { usualScope } from './scope.ts';
 

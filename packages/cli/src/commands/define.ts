@@ -5,7 +5,7 @@ import type { CommandContext } from '../context.ts';
 import { durationParserOf } from '../duration-syntax.ts';
 import type { ExitCode } from '../exit-codes.ts';
 import type { SimulatedTee } from '../simulated-tee.ts';
-import type { ProviderOf } from './evidence/collect.ts';
+import type { ProviderOf } from '../evidence/collector.ts';
 
 /** A flag that needs more than a help text. */
 export interface Flag {

@@ -1,5 +1,5 @@
 /** Flags that commands in several folders share. */
-import { repeatable, type Flags } from './define.ts';
+import { repeatable, required, type Flags } from './define.ts';
 
 /** The directory in which the client stores verified state. */
 export const CONFIG_DIR: Flags = {
@@ -95,4 +95,76 @@ export const RESTORING: Flags = {
 /** For commands that roll out an application. */
 export const SHOW_LOGS: Flags = {
   '--show-logs': 'after a failure, print decrypted log lines even without a terminal',
+};
+
+/** Flags that select an installation, its files and the keys that sign. */
+export const INSTALLATION: Flags = {
+  '--owner-key <file>': repeatable('private key of an owner who approves, besides the stored one'),
+  '--reference-values <file>':
+    'reference values from witan install (default: witan-reference-values.json if it ' +
+    'exists, else those of the context)',
+  '--context <name>': 'context to use (default: the current context)',
+  '--endpoint <host:port>': repeatable('Coordinator address (default: the installed pods)'),
+  '--cluster <id>': 'use this verified cluster; "new" after reinstalling the Coordinators',
+  '--simulated-keys <file>':
+    'keys of the simulated TEE, which are copied to the workloads’ namespaces (default: ' +
+    'next to the reference values, else from the cluster)',
+};
+
+/** The flags of a new revision that each name a weakening. */
+export const WEAKENING: Flags = {
+  '--no-mesh': 'take the pods out of the mesh (default: as the previous revision)',
+  '--no-hold-secrets': 'give held Secrets to the host (default: as the previous revision)',
+  '--no-strict': 'stop using --strict (default: as the previous revision)',
+  '--no-encrypt-logs': 'stop encrypting logs to anyone (default: as the previous revision)',
+  '--allow-lost-writes': 'allow writable claims that are not encrypted, whose writes are lost',
+  ...RESTORING,
+};
+
+/** Flags for the cache and for downloads. */
+export const CACHE: Flags = {
+  '--endorsements <dir>': 'cache directory (default: $WITAN_ENDORSEMENTS)',
+  '--mirror <name=url...>': 'mirror to use for kds, pcs, certificates, pccs or ocsp',
+  '--proxy <url>': 'proxy to use, or none (default: $HTTPS_PROXY)',
+  '--offline': 'do not use the network',
+  '--max-age <days>': 'refresh CRLs and collateral after this many days (default: 30)',
+  '--trust-root <file...>':
+    'also trust this root certificate, besides those of the vendors (dangerous)',
+};
+
+/** Flags that say how Kata launches a guest. */
+export const KATA_GUEST: Flags = {
+  '--runtime-class <name>': required('class to measure, such as kata-qemu-snp-runtime-rs'),
+  '--disable-acpi-code':
+    'also keep the guest from running the host’s ACPI code (untested on hardware)',
+  '--serve-evidence': 'let pods get evidence from the guest components, as GPUs need',
+  '--drop-in <file>': repeatable('drop-in that the nodes have in config.d'),
+  '--config <file>': 'Kata configuration (default: the release’s, for the class)',
+  '--kata-version <version>': 'version of the release (default: its file VERSION)',
+  '--command-line <file>':
+    'kernel command line, or a node’s journal that has it (default: calculated)',
+  '--vcpu-type <types>': 'SEV-SNP: CPU models (default: EPYC-v4, as Kata sets)',
+  '--guest-features <masks>': {
+    help: 'SEV-SNP: SEV_FEATURES; 0x21 with debug swap',
+    default: '0x1',
+  },
+};
+
+/** The flag for the oldest accepted firmware. */
+export const MINIMUM_TCB: Flags = {
+  '--minimum-tcb <levels>': repeatable(
+    'SEV-SNP: such as Genoa:bootloader=10,tee=0,snp=23,microcode=84; TDX: Intel’s TCB ' +
+      'evaluation data number',
+  ),
+};
+
+/** Flags that supply the values of secrets. */
+export const SECRET_VALUES: Flags = {
+  '--from-file <file>': "file with the secret's value; - for standard input",
+  '--allow-empty': 'accept an empty value',
+  '-f, --file <path>': repeatable('Kubernetes file or directory with Secrets, or -'),
+  '--config <file>': 'configuration file of witan generate that marks Secrets as held',
+  '--hold-secrets': 'hold all Secrets of the files, as witan generate does',
+  '-n, --namespace <name>': 'namespace of Secrets that name none (default: default)',
+  '--salt-file <file>': 'private file shared by owners who approve a secret separately',
 };

@@ -3,7 +3,7 @@ import { fieldsOf, isObject } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { isKind, objectsIn, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import { fingerprintOf } from '../protections/log-readers.ts';
-import { usersOf } from '../secrets/users.ts';
+import { usersOf } from '../manifests/secret-users.ts';
 import type { HeldSource } from './details.ts';
 import { renderingOf } from './rendering.ts';
 import type { Draft, Revision } from './revision.ts';

@@ -5,7 +5,7 @@ import { CliError } from '../errors.ts';
 import { podOf, titleOf, type KubeObject } from '../kubernetes/objects.ts';
 import type { Steps } from '../kubernetes/steps.ts';
 import { isNamed } from '../revisions/held-values.ts';
-import { usersOf } from '../secrets/users.ts';
+import { usersOf } from '../manifests/secret-users.ts';
 
 const CONTROLLERS = ['deployments', 'statefulsets', 'daemonsets', 'cronjobs'];
 

@@ -7,7 +7,7 @@ import { readDocuments, type Documents } from '../protections/documents.ts';
 import type { Recorded } from '../revisions/held-values.ts';
 import { INITDATA_FILE, type NewRevision, type Revisions } from '../revisions/store.ts';
 import { StoredValues } from '../revisions/stored-values.ts';
-import { usersOf } from '../secrets/users.ts';
+import { usersOf } from '../manifests/secret-users.ts';
 import { storeDocuments } from '../workspace/initdata.ts';
 import { namesIn } from './secrets.ts';
 import type { Session } from './session.ts';

@@ -108,3 +108,17 @@ export function requireVerified({ ok, checks, onlyUnreachable }: VerifyReport): 
   if (onlyUnreachable) throw new ClientError('CLIENT_UNREACHABLE', fields);
   throw new CliError('CLI_VERIFICATION_FAILED', 'a verification check failed', { fields });
 }
+
+/** Runs with a client of the cluster that the user trusts, and closes it. */
+export async function withClient<Value>(
+  context: CommandContext,
+  options: TrustOptions,
+  use: (client: Client) => Promise<Value>,
+): Promise<Value> {
+  const { client } = await trusted(context, options);
+  try {
+    return await use(client);
+  } finally {
+    client.close();
+  }
+}

@@ -4,8 +4,8 @@ import type { ClusterId } from '@witan/core';
 import type { ObservedCall } from '@witan/manifest';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { CommandContext } from '../../src/context.ts';
-import { overviewOf } from '../../src/commands/dashboard/overview.ts';
-import { callFindings, ownerKeyOf } from '../../src/commands/doctor/calls.ts';
+import { overviewOf } from '../../src/diagnosis/overview.ts';
+import { callFindings, ownerKeyOf } from '../../src/diagnosis/calls.ts';
 import { deployment, GenerateFixture } from '../support/generate-fixture.ts';
 import { readManifest } from '../../src/manifests/manifest-file.ts';
 

@@ -13,9 +13,9 @@ import {
 import { explainError } from '@witan/core';
 import { INITDATA_ANNOTATION } from '@witan/manifest';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { NO_SURROUNDINGS } from '../../src/commands/doctor/applications.ts';
-import { diagnose } from '../../src/commands/doctor/diagnosis.ts';
-import type { Finding } from '../../src/commands/doctor/findings.ts';
+import { NO_SURROUNDINGS } from '../../src/diagnosis/applications.ts';
+import { diagnose } from '../../src/diagnosis/diagnosis.ts';
+import type { Finding } from '../../src/diagnosis/findings.ts';
 import type { KubeObject } from '../../src/kubernetes/objects.ts';
 import { ClusterDesk, DEAD } from '../support/cluster-desk.ts';
 import { accept, clusterWith, kubectlWith, version } from '../support/pod-fixture.ts';

@@ -1,9 +1,9 @@
 /** `witan doctor` explains refused and unprotected pods. */
 import { expect, it } from 'vitest';
-import { overviewOf } from '../../src/commands/dashboard/overview.ts';
-import type { Finding } from '../../src/commands/doctor/findings.ts';
-import { originOf } from '../../src/commands/doctor/origins.ts';
-import { activePods, podFindings } from '../../src/commands/doctor/pods.ts';
+import { overviewOf } from '../../src/diagnosis/overview.ts';
+import type { Finding } from '../../src/diagnosis/findings.ts';
+import { originOf } from '../../src/diagnosis/origins.ts';
+import { activePods, podFindings } from '../../src/diagnosis/pods.ts';
 import type { KubeObject } from '../../src/kubernetes/objects.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import { accept, clusterWith, kubectlWith, version } from '../support/pod-fixture.ts';

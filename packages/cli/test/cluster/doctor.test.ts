@@ -1,7 +1,7 @@
 /** `witan doctor` and `witan status --watch`, before clusters that work, and that do not. */
 import { describe, expect, it } from 'vitest';
 import { ClientError, type EndpointStatus, type ReplicaStatus } from '@witan/client';
-import { findingsOf, type Finding } from '../../src/commands/doctor/findings.ts';
+import { findingsOf, type Finding } from '../../src/diagnosis/findings.ts';
 import { watchStatuses } from '../../src/commands/status/watch-status.ts';
 import { VERSION } from '../../src/version.ts';
 import { DEAD, useClusterDesk } from '../support/cluster-desk.ts';

@@ -2,7 +2,7 @@
 import { ClientError } from '@witan/client';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { limitFindings } from '../../src/commands/doctor/limits.ts';
+import { limitFindings } from '../../src/diagnosis/limits.ts';
 import { matches } from '../../src/commands/purge/purge.ts';
 import { nextStepOf } from '../../src/output/next-steps.ts';
 

@@ -11,7 +11,7 @@ import { withApplication, withRevisions } from '../../src/applications/merge.ts'
 import { NO_PART, partOf } from '../../src/applications/parts.ts';
 import { stateOf } from '../../src/commands/dashboard/state.ts';
 import { withKeys, withPaused } from '../../src/applications/grants.ts';
-import { showApproved } from '../../src/commands/recovery/approved-manifest.ts';
+import { showApproved } from '../../src/recovery/approved-manifest.ts';
 import { withCoordinators } from '../../src/commands/upgrade/owners.ts';
 import { surroundings } from '../support/surroundings.ts';
 import { readDocuments } from '../../src/protections/documents.ts';

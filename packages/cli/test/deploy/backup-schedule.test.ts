@@ -1,7 +1,8 @@
 /** What `witan backup schedule` asks of kubectl. The job itself runs in test/kubernetes. */
 import { afterEach, expect, it, vi } from 'vitest';
 import { utf8 } from '@witan/core';
-import { refreshSchedule, scheduleBackups } from '../../src/commands/backup/schedule.ts';
+import { scheduleBackups } from '../../src/commands/backup/schedule.ts';
+import { refreshSchedule } from '../../src/installation/backup-schedule.ts';
 import { Steps } from '../../src/kubernetes/steps.ts';
 import * as connect from '../../src/trust/connect.ts';
 import * as trust from '../../src/trust/trust.ts';

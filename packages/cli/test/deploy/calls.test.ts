@@ -2,7 +2,7 @@
 import { fromUtf8, utf8 } from '@witan/core';
 import type { ObservedCall, ValidatedManifest } from '@witan/manifest';
 import { beforeAll, expect, it } from 'vitest';
-import { deniedCalls } from '../../src/commands/calls/denied.ts';
+import { deniedCalls } from '../../src/calls/denied.ts';
 import { meshedIn, opened, tightened } from '../../src/commands/calls/rules.ts';
 import {
   becomesRule,

@@ -4,7 +4,7 @@ import { gunzipSync } from 'node:zlib';
 import { authority, makeP256Certificate, p256Key, pemOf } from '@witan/attestation/testing';
 import { readInitdata } from '@witan/manifest';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { withAutoUnseal } from '../../src/commands/install/auto-unseal.ts';
+import { withAutoUnseal } from '../../src/installation/auto-unseal.ts';
 import type { SimulatedTee } from '../../src/index.ts';
 import { Desk, type Said } from '../support/desk.ts';
 

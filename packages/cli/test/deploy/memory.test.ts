@@ -1,11 +1,11 @@
 /** The Coordinators' memory limit. */
 import { expect, it } from 'vitest';
-import { memoryFindings } from '../../src/commands/doctor/limits.ts';
+import { memoryFindings } from '../../src/diagnosis/limits.ts';
 import {
   memoryOnTdx,
   mergeOptions,
   settingsOfOptions,
-} from '../../src/commands/install/recorded-options.ts';
+} from '../../src/installation/recorded-options.ts';
 
 it('changes on TDX only together with new reference values', () => {
   expect(memoryOnTdx({}, '1Gi', '3Gi')).toBe('1Gi');

@@ -3,7 +3,7 @@ import { appendFile, lstat, mkdir, symlink } from 'node:fs/promises';
 import { clusterId } from '@witan/core';
 import { expect, it, vi } from 'vitest';
 import { NO_PART } from '../../src/applications/parts.ts';
-import { openSession } from '../../src/commands/deploy/session.ts';
+import { openSession } from '../../src/rollout/open-session.ts';
 import { refuseLosses } from '../../src/commands/helm/leave-checks.ts';
 import type { ReleaseJob } from '../../src/commands/helm/release.ts';
 import { removeRelease } from '../../src/commands/helm/uninstall.ts';

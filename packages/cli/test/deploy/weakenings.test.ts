@@ -4,7 +4,7 @@ import { certificateSecrets } from '@witan/manifest';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { partOf } from '../../src/applications/parts.ts';
 import type { Reader } from '../../src/approvals/read-values.ts';
-import type { GenerateResult } from '../../src/commands/generate/generate.ts';
+import type { GenerateResult } from '../../src/generator/generate.ts';
 import { refuseHiddenOptions } from '../../src/commands/helm/hidden-options.ts';
 import { refuseLosses } from '../../src/commands/helm/leave-checks.ts';
 import { migrateLatest, type SignedRecord } from '../../src/commands/helm/migration.ts';

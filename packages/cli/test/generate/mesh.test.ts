@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import type { VerifyReport } from '@witan/client';
 import { beforeAll, expect, it } from 'vitest';
-import { verdictPage } from '../../src/commands/verify/verdict-page.ts';
+import { verdictPage } from '../../src/verification/verdict-page.ts';
 import type { Output } from '../../src/output/printer.ts';
 import { readDocuments } from '../../src/protections/documents.ts';
 import { describeReview, reviewOf } from '../../src/protections/review.ts';

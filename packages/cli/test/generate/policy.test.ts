@@ -4,7 +4,7 @@ import {
   describePolicyChanges,
   documentsBeside,
   enforcementOf,
-} from '../../src/commands/verify/policies.ts';
+} from '../../src/verification/policies.ts';
 import { Desk, type Said } from '../support/desk.ts';
 import { VALUES } from '../../testing/reference-values.ts';
 import { readManifest } from '../../src/manifests/manifest-file.ts';

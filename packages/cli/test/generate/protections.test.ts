@@ -9,7 +9,7 @@ import { knownImages, readSources, transformDeployment } from '@witan/kubernetes
 import { SETTINGS_ENTRY, writeInitdata } from '@witan/manifest';
 import { describe, expect, it } from 'vitest';
 import { describeDiff } from '../../src/approvals/changes.ts';
-import { enforcementOf } from '../../src/commands/verify/policies.ts';
+import { enforcementOf } from '../../src/verification/policies.ts';
 import { inCluster, type ClusterFacts } from '../../src/protections/cluster-items.ts';
 import { documentsOf } from '../../src/protections/documents.ts';
 import { COORDINATOR_ITEMS, evidencePortOf, WORKLOAD_ITEMS } from '../../src/protections/items.ts';

@@ -9,7 +9,7 @@ import {
   type ClaimHistory,
 } from '@witan/kubernetes';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { GenerateOptions } from '../../src/commands/generate/generate.ts';
+import type { GenerateOptions } from '../../src/generator/generate.ts';
 import { objectsIn } from '../../src/kubernetes/objects.ts';
 import { deployment, GenerateFixture, IMAGE } from '../support/generate-fixture.ts';
 

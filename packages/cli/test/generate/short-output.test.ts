@@ -8,7 +8,7 @@ import { summarizeReview } from '../../src/protections/describe.ts';
 import { kindOf } from '../../src/protections/kinds.ts';
 import type { Protection, Review } from '../../src/protections/list.ts';
 import { deployment, GenerateFixture, IMAGE } from '../support/generate-fixture.ts';
-import { shortWarnings } from '../../src/commands/generate/report/short-warnings.ts';
+import { shortWarnings } from '../../src/generator/report/short-warnings.ts';
 
 const NAMES = ['core', 'jobs', 'portal', 'registry', 'database', 'redis', 'trivy'];
 

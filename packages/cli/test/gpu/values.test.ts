@@ -15,7 +15,7 @@ import {
 import { fromUtf8, utf8 } from '@witan/core';
 import { testData } from '@witan/testkit/needs';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { gpuFields } from '../../src/commands/generate/gpus.ts';
+import { gpuFields } from '../../src/generator/gpus.ts';
 import { signedRim } from '../../testing/gpu/signed-rim.ts';
 import { deployment, GenerateFixture, IMAGE } from '../support/generate-fixture.ts';
 import { parseStored } from '../../src/manifests/manifest-file.ts';

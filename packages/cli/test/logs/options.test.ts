@@ -5,7 +5,7 @@ import {
   recordedOptions,
   withInherited,
   type RevisionOptions,
-} from '../../src/commands/deploy/next-revision.ts';
+} from '../../src/rollout/next-revision.ts';
 import { initdataOf, objectsIn } from '../../src/kubernetes/objects.ts';
 import { fingerprintOf, logSettingsIn } from '../../src/protections/log-readers.ts';
 import { summarizeReview } from '../../src/protections/describe.ts';

@@ -1,7 +1,7 @@
 /** A machine that has only the file of `witan context export` (I6, I12). */
 import { makeOwner, type Owner } from '@witan/client/testing';
 import { beforeEach, expect, it } from 'vitest';
-import { pinCluster, readClusterFile } from '../../src/commands/context/cluster-file.ts';
+import { pinCluster, readClusterFile } from '../../src/trust/cluster-file.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import { surroundings } from '../support/surroundings.ts';
 

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { COORDINATOR, Loss, Fixture, makeHardware, type Hardware } from '@witan/client/testing';
 import { generateOwnerKeyPair } from '@witan/keys';
-import { describeObstacle } from '../../src/commands/recovery/progress-text.ts';
+import { describeObstacle } from '../../src/recovery/progress-text.ts';
 import { Desk, type Said } from '../support/desk.ts';
 
 let hardware: Hardware;

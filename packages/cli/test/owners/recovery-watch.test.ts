@@ -3,8 +3,8 @@ import type { Client } from '@witan/client';
 import { clusterId } from '@witan/core';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { CommandContext } from '../../src/context.ts';
-import { describeProgress } from '../../src/commands/recovery/progress-text.ts';
-import { watchRecovery, type RecoveryObservation } from '../../src/commands/recovery/watch.ts';
+import { describeProgress } from '../../src/recovery/progress-text.ts';
+import { watchRecovery, type RecoveryObservation } from '../../src/recovery/watch.ts';
 
 const CLUSTER = clusterId('c1'.repeat(32));
 

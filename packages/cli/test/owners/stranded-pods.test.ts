@@ -1,6 +1,6 @@
 /** The approval that completes a seed rotation can come days after the proposal (I14). */
 import { expect, it } from 'vitest';
-import { pendingTypeOf } from '../../src/commands/approve/pending.ts';
+import { pendingTypeOf } from '../../src/pending/kinds.ts';
 
 const HASH = 'ab'.repeat(32);
 

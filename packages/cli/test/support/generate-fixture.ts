@@ -10,7 +10,7 @@ import {
   generate,
   type GenerateOptions,
   type GenerateResult,
-} from '../../src/commands/generate/generate.ts';
+} from '../../src/generator/generate.ts';
 import type { CommandContext } from '../../src/context.ts';
 import { VALUES } from '../../testing/reference-values.ts';
 import { Desk, type Said } from './desk.ts';

@@ -6,7 +6,7 @@ import { objectOf, stringOf, type Json } from '@witan/attestation/testing';
 import { CodedError, describeError, fromHex, utf8 } from '@witan/core';
 import { nodeCrypto, systemClock } from '@witan/keys';
 import { initDataDigest } from '../../src/commands/evidence/azure/values.ts';
-import { verificationOf } from '../../src/commands/evidence/verify/verify.ts';
+import { verificationOf } from '../../src/evidence/verification.ts';
 
 /** The result of one vector; it passed if there are no problems. */
 export interface Outcome {

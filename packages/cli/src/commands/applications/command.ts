@@ -26,7 +26,7 @@ export const APPLICATIONS_COMMANDS: readonly Definition[] = [
     example: 'witan application history shop',
     exitCodes: VERIFY_CODES,
     run: async (context, application, options: object) =>
-      (await import('../manifest/history.ts')).history(context, { ...options, application }),
+      (await import('../../approvals/history.ts')).history(context, { ...options, application }),
   }),
   command('application remove <application>', {
     description: 'remove the workloads of an application, and revoke their certificates',

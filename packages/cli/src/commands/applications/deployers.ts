@@ -7,7 +7,7 @@ import { withKeys, withoutKeys, withPaused, type DeployKey } from '../../applica
 import { change, type Updated, type UpdateOptions } from '../../approvals/application-update.ts';
 import { reportUpdate } from '../../approvals/outcomes.ts';
 import type { CommandContext } from '../../context.ts';
-import { exportCluster, refuseOtherFile } from '../context/cluster-file.ts';
+import { exportCluster, refuseOtherFile } from '../../trust/cluster-file.ts';
 import { CliError, missingOption, wrongOption } from '../../errors.ts';
 import { readText } from '../../files.ts';
 import { leftBehind } from '../../protections/deployers.ts';

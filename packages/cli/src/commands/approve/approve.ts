@@ -35,9 +35,9 @@ import { describeReview, showReview } from '../../protections/review.ts';
 import type { ValueOptions } from '../../secrets/values.ts';
 import { nearestNames, unknownName } from '../../unknown-name.ts';
 import { withStoredInitdata } from '../../workspace/stored.ts';
-import { withClient } from '../cluster/cluster.ts';
+import { withClient } from '../../trust/trust.ts';
 import { connect, pinnedDeployment } from '../../trust/connect.ts';
-import { pendingTypeOf } from './pending.ts';
+import { pendingTypeOf } from '../../pending/kinds.ts';
 
 export interface ApproveOptions extends ClusterOptions, SigningOptions, ValueOptions {
   readonly manifest?: string;

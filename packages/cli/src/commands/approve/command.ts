@@ -1,8 +1,7 @@
 /** Defines `witan approve` and `witan approvals`. */
 import { CHANGE_CODES, VERIFY_CODES } from '../../exit-codes.ts';
 import { command, type Definition } from '../define.ts';
-import { CLUSTER, INITDATA, VERBOSE } from '../flags.ts';
-import { SECRET_VALUES } from '../secret/command.ts';
+import { CLUSTER, INITDATA, SECRET_VALUES, VERBOSE } from '../flags.ts';
 
 const APPROVE_NOTES = `
 To sign with another program, such as OpenSSL or a hardware module:

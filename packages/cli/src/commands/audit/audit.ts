@@ -10,10 +10,9 @@ import { HOLDER_HEAD, rowOfHolders, sortHolders, type Holders } from '../../outp
 import { describeReach, reachToJson, timeOf } from '../../output/leaves.ts';
 import { SIMULATED_WARNING, table, type Output } from '../../output/printer.ts';
 import { describeRecoveries, recoveriesToJson } from '../../trust/recoveries.ts';
-import { usersOf } from '../../secrets/users.ts';
+import { secretsOf, usersOf } from '../../manifests/secret-users.ts';
 import { unknownName } from '../../unknown-name.ts';
 import { numberOf } from './receipt.ts';
-import { secretsOf } from '../rotate/rotate.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
 import { signersOf } from '../../output/owner-names.ts';
 

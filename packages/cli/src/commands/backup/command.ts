@@ -2,7 +2,7 @@
 import { RECOVERY_CODES, VERIFY_CODES } from '../../exit-codes.ts';
 import { command, group, repeatable, required, type Definition } from '../define.ts';
 import { CLUSTER, CONFIG_DIR, INITDATA, MANIFEST } from '../flags.ts';
-import { PLACEMENT } from '../install/command.ts';
+import { PLACEMENT } from '../coordinator-flags.ts';
 
 export const BACKUP_COMMANDS: readonly Definition[] = [
   group('backup', 'save, verify and restore encrypted backups'),

@@ -9,16 +9,17 @@ import { CliError } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
 import { networkIn } from '../../reference-values/network.ts';
 import { SIMULATED_KEYS } from '../../workspace/file-names.ts';
+import { writeObjects, writeValues } from '../../installation/write.ts';
+import { resolveInstallation, type InstallOptions } from '../../installation/resolve.ts';
 import {
-  resolveInstallation,
-  writeObjects,
-  writeValues,
-  type InstallOptions,
-} from '../install/install.ts';
-import type { Installed, MeasuredImages, Values } from '../install/reference-values.ts';
-import { installedServices } from '../install/services.ts';
+  coordinatorsIn,
+  digestIn,
+  type Installed,
+  type MeasuredImages,
+  type Values,
+} from '../../installation/reference-values.ts';
+import { installedServices } from '../../installation/services.ts';
 import { shellWord } from '../../output/shell-word.ts';
-import { coordinatorsIn, digestIn } from '../upgrade/target.ts';
 import { VERSION } from '../../version.ts';
 import { checkSigner, readBackupFile, type Contents } from './file.ts';
 import { storeOf, verifiedCluster } from '../../trust/connect.ts';

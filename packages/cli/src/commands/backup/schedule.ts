@@ -7,11 +7,11 @@ import { CliError, missingOption, wrongOption } from '../../errors.ts';
 import { Steps } from '../../kubernetes/steps.ts';
 import { endpointsOf } from '../../trust/connect.ts';
 import { withVerified, type TrustOptions } from '../../trust/trust.ts';
-import { installationAt, type Installation } from '../doctor/installation.ts';
-import { backupImage } from '../install/azure.ts';
-import { mergeOptions, settingsOfOptions } from '../install/recorded-options.ts';
-import { readLive } from '../upgrade/live.ts';
-import { coordinatorsIn } from '../upgrade/target.ts';
+import { installationAt, type Installation } from '../../installation/location.ts';
+import { backupImage } from '../../installation/azure.ts';
+import { mergeOptions, settingsOfOptions } from '../../installation/recorded-options.ts';
+import { readLive } from '../../installation/live.ts';
+import { coordinatorsIn } from '../../installation/reference-values.ts';
 
 /** Options of `witan backup schedule`. */
 export interface ScheduleOptions extends TrustOptions {
@@ -89,18 +89,4 @@ async function applySchedule(
     objects.map(({ object }) => object),
   );
   return name;
-}
-
-/** Lets an existing job accept the Coordinators of an upgrade. */
-export async function refreshSchedule(
-  steps: Steps,
-  { name, namespace }: Installation,
-  coordinators: readonly unknown[],
-): Promise<void> {
-  const object = `configmap/${name}-backups`;
-  if ((await steps.get(namespace, [object])).length === 0) return;
-  const metadata = { name: `${name}-backups`, namespace };
-  const data = { 'values.json': JSON.stringify({ coordinators }) };
-  const configMap = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data };
-  await steps.kubectl(['apply', '--filename=-'], [configMap]);
 }

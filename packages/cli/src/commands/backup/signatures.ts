@@ -3,8 +3,8 @@ import { ownerKeyKindOf, signJws, spkiFingerprint, spkiOf } from '@witan/keys';
 import { jwsAlgorithmOf, restoreBytes, type ApprovalHeader } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
 import { openSigners, type Signer } from '../../owner-keys/signer.ts';
-import { readShareKey } from '../recovery/given-shares.ts';
-import type { RecoverOptions } from '../recovery/recover.ts';
+import { readShareKey } from '../../shares/given-shares.ts';
+import type { RecoverOptions } from '../../recovery/recover.ts';
 
 /** @returns a detached JWS for each key */
 export async function signUpload(

@@ -5,10 +5,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isTrustFailure, type EndpointStatus, type ReplicaStatus } from '@witan/client';
 import { FLOOR_KEEPER_GIVEN_UP, isLossName, type ValidatedManifest } from '@witan/manifest';
-import { unknownSlot } from '../cluster/cluster.ts';
+import { unknownSlot } from '../../unknown-name.ts';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
-import type { RecoverOptions } from '../recovery/recover.ts';
+import type { RecoverOptions } from '../../recovery/recover.ts';
 import type { BackupFile } from './file.ts';
 import { connect } from '../../trust/connect.ts';
 

@@ -2,12 +2,12 @@
 import { ClientError } from '@witan/client';
 import { CALL_KINDS, endpointText } from '@witan/manifest';
 import { reportUpdate } from '../../approvals/outcomes.ts';
-import { withClient } from '../cluster/cluster.ts';
+import { withClient } from '../../trust/trust.ts';
 import type { CommandContext } from '../../context.ts';
 import { openSigners } from '../../owner-keys/signer.ts';
 import { SIMULATED_WARNING, table } from '../../output/printer.ts';
 import { storedKeys } from '../../workspace/stored.ts';
-import { readCalls } from './read.ts';
+import { readCalls } from '../../calls/read.ts';
 import { gapsIn, openCalls, tightenCalls, workloadsOf, type TightenOptions } from './update.ts';
 
 /** @throws CliError, ClientError */

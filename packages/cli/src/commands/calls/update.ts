@@ -8,7 +8,7 @@ import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { changedCalls, describeCalls } from '../../protections/mesh.ts';
 import { unknownName } from '../../unknown-name.ts';
-import { isRecentDenial, readCalls, type Calls } from './read.ts';
+import { isRecentDenial, readCalls, type Calls } from '../../calls/read.ts';
 import { digestOfRules, meshedIn, opened, tightened } from './rules.ts';
 
 /** Options of `witan calls`. */

@@ -18,14 +18,14 @@ import type { CommandContext } from '../../context.ts';
 import { CliError, missingOption, wrongOption } from '../../errors.ts';
 import { exists, readText, refuseExisting, writeOutput } from '../../files.ts';
 import type { Values } from '../../secrets/values.ts';
-import { withClient } from '../cluster/cluster.ts';
+import { withClient } from '../../trust/trust.ts';
 import {
   find,
   requirePinned,
   submit,
   type Found,
   type SecretChangeOptions,
-} from '../secret/secret.ts';
+} from '../../secrets/change.ts';
 
 interface Options extends SecretChangeOptions {
   readonly tlsKey?: string;

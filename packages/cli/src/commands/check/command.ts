@@ -1,7 +1,7 @@
 /** Defines `witan check`. */
 import { command, repeatable, type Definition } from '../define.ts';
-import { KATA_GUEST, MINIMUM_TCB } from '../evidence/command.ts';
-import { GUEST_NETWORK, PLACEMENT, VENDOR_NETWORK } from '../install/command.ts';
+import { KATA_GUEST, MINIMUM_TCB } from '../flags.ts';
+import { GUEST_NETWORK, PLACEMENT, VENDOR_NETWORK } from '../coordinator-flags.ts';
 
 export const CHECK_COMMANDS: readonly Definition[] = [
   command('check <directory>', {

@@ -17,16 +17,16 @@ import {
   guestToMeasure,
   type GuestOptions,
   type Launched,
-} from '../evidence/kata/reference-values.ts';
-import { snpHostOf } from '../evidence/measure.ts';
+} from '../../reference-values/guest-to-measure.ts';
+import { snpHostOf } from '../../evidence/launch-options.ts';
 import {
   evaluationNumber,
   snpMinimums,
   type PlatformOptions,
-} from '../evidence/platform-values.ts';
-import { readTrustRoots, warnOfRoots } from '../evidence/trust-roots.ts';
-import { gatherEndorsements } from '../evidence/verify/endorsement-paths.ts';
-import { placementOf } from '../install/placement.ts';
+} from '../../evidence/platform-values.ts';
+import { readTrustRoots, warnOfRoots } from '../../evidence/trust-roots.ts';
+import { gatherEndorsements } from '../../evidence/endorsement-paths.ts';
+import { placementOf } from '../../installation/placement.ts';
 
 /** Options as commander gives them. */
 export interface CheckOptions

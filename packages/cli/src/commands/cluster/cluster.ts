@@ -1,10 +1,10 @@
 /** `witan cluster members|can-stop|step-down`: requests to the leader, through any replica. */
-import { pause, type Client, type MembersAnswer, type StopAnswer } from '@witan/client';
+import { pause, type MembersAnswer, type StopAnswer } from '@witan/client';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { table, type Output } from '../../output/printer.ts';
-import { nearestNames, unknownName } from '../../unknown-name.ts';
-import { trusted, type TrustOptions } from '../../trust/trust.ts';
+import { nearestNames, unknownSlot } from '../../unknown-name.ts';
+import { withClient, type TrustOptions } from '../../trust/trust.ts';
 
 export interface CanStopOptions extends TrustOptions {
   readonly wait?: string;
@@ -103,25 +103,6 @@ export async function stepDown(context: CommandContext, options: StepDownOptions
       text,
     );
   });
-}
-
-/** An error that lists the existing slots. */
-export function unknownSlot(found: string, known: readonly string[]): CliError {
-  return unknownName('CLI_SLOT_UNKNOWN', 'the cluster has no slot of this name', { found, known });
-}
-
-/** Runs with a client of the cluster that the user trusts, and closes it. */
-export async function withClient<Value>(
-  context: CommandContext,
-  options: TrustOptions,
-  use: (client: Client) => Promise<Value>,
-): Promise<Value> {
-  const { client } = await trusted(context, options);
-  try {
-    return await use(client);
-  } finally {
-    client.close();
-  }
 }
 
 function membersToJson(answer: MembersAnswer): Omit<Output['ClusterMembers'], 'ok'> {

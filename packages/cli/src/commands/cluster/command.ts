@@ -75,12 +75,4 @@ export const CLUSTER_COMMANDS: readonly Definition[] = [
     exitCodes: CHANGE_CODES,
     run: async (...args) => (await import('./slots.ts')).remove(...args),
   }),
-  command('cluster confirm', {
-    description: 'confirm the manifest after an automatic recovery, so other builds can join',
-    flags: { ...MANIFEST, ...APPROVAL, ...CLUSTER },
-    example: 'witan cluster confirm --owner-key alice.key.pem --endpoint witan-0:7070',
-    exitCodes: CHANGE_CODES,
-    run: async (context, options) =>
-      (await import('../rotate/rotate.ts')).rotate(context, 'confirm', options),
-  }),
 ];

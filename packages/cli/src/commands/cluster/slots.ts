@@ -8,8 +8,9 @@ import { noteClocks } from '../../checks/clocks.ts';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
 import { requireKept } from '../../output/kept.ts';
-import { unknownSlot, waitMsOf, withClient } from './cluster.ts';
-import type { TrustOptions } from '../../trust/trust.ts';
+import { waitMsOf } from './cluster.ts';
+import { unknownSlot } from '../../unknown-name.ts';
+import { withClient, type TrustOptions } from '../../trust/trust.ts';
 
 export interface SlotOptions extends TrustOptions, CollectOptions {
   readonly wait?: string;

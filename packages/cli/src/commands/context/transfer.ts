@@ -2,7 +2,12 @@
 import type { ReferenceValues } from '@witan/attestation';
 import { textList } from '@witan/core';
 import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../../context.ts';
-import { exportCluster, pinCluster, readClusterFile, refuseOtherFile } from './cluster-file.ts';
+import {
+  exportCluster,
+  pinCluster,
+  readClusterFile,
+  refuseOtherFile,
+} from '../../trust/cluster-file.ts';
 import { fullEndpoint } from '../../contexts/file.ts';
 import { kubeContextFor, remember } from '../../contexts/remember.ts';
 import { CliError } from '../../errors.ts';

@@ -2,7 +2,7 @@
 import type { ReplicaStatus, WorkloadCertificates } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { PageRow } from '@witan/telemetry';
-import { meaningOf } from '../doctor/refusals.ts';
+import { meaningOf } from '../../diagnosis/refusals.ts';
 
 /** Lists the manifest's workloads, and removed ones that still have valid certificates. */
 export function workloadRows(

@@ -5,8 +5,8 @@ import { CLUSTER_PAGE, PAGE_HEADERS, type PageState } from '@witan/telemetry';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { trusted, type TrustOptions } from '../../trust/trust.ts';
-import { surroundingsOf, type ApplicationOptions } from '../doctor/applications.ts';
-import { ownerKeyOf, type CallOptions } from '../doctor/calls.ts';
+import { surroundingsOf, type ApplicationOptions } from '../../diagnosis/applications.ts';
+import { ownerKeyOf, type CallOptions } from '../../diagnosis/calls.ts';
 import { stateOf } from './state.ts';
 
 export interface DashboardOptions

@@ -11,17 +11,23 @@ import { describeError } from '@witan/core';
 import { developmentRootsOf } from '@witan/evidence';
 import type { Mesh, ValidatedManifest } from '@witan/manifest';
 import { drawCallGraph, overviewNodes, type PageRow, type PageState } from '@witan/telemetry';
-import { describeChange } from '../approve/approvals.ts';
-import { NO_SURROUNDINGS, type Surroundings } from '../doctor/applications.ts';
-import { diagnose, type Diagnosis } from '../doctor/diagnosis.ts';
-import { skippedIn } from '../doctor/findings.ts';
-import { readyPodsOf } from '../doctor/workloads.ts';
+import { describeChange } from '../../pending/describe.ts';
+import { NO_SURROUNDINGS, type Surroundings } from '../../diagnosis/applications.ts';
+import { diagnose, type Diagnosis } from '../../diagnosis/diagnosis.ts';
+import { skippedIn } from '../../diagnosis/findings.ts';
+import { readyPodsOf } from '../../diagnosis/workloads.ts';
 import { namesIn, signersOf } from '../../output/owner-names.ts';
 import { inCluster } from '../../protections/cluster-items.ts';
 import { callsOf, exceptionsOf, graphOf } from '../../protections/mesh.ts';
 import { reviewOf } from '../../protections/review.ts';
-import { usersOf } from '../../secrets/users.ts';
-import { byApplication, ofSimulation, overviewOf, protectionRows, type Notes } from './overview.ts';
+import { usersOf } from '../../manifests/secret-users.ts';
+import {
+  byApplication,
+  ofSimulation,
+  overviewOf,
+  protectionRows,
+  type Notes,
+} from '../../diagnosis/overview.ts';
 import { refusalRows, workloadRows } from './pods.ts';
 
 const HISTORY_SHOWN = 20;

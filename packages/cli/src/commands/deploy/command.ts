@@ -1,34 +1,9 @@
 /** Defines `witan deploy`. */
 import { UPDATE_CODES } from '../../exit-codes.ts';
-import { command, repeatable, required, type Definition, type Flags } from '../define.ts';
-import { RESTORING, SHOW_LOGS } from '../flags.ts';
-import { WORKLOAD_SETTINGS } from '../generate/flags.ts';
-import { configuredOptions } from '../generate/command.ts';
+import { command, repeatable, required, type Definition } from '../define.ts';
+import { INSTALLATION, SHOW_LOGS, WEAKENING } from '../flags.ts';
+import { configuredOptions, WORKLOAD_SETTINGS } from '../workload-flags.ts';
 import type { DeployOptions } from './deploy.ts';
-
-/** Flags that select an installation, its files and the keys that sign. */
-export const INSTALLATION: Flags = {
-  '--owner-key <file>': repeatable('private key of an owner who approves, besides the stored one'),
-  '--reference-values <file>':
-    'reference values from witan install (default: witan-reference-values.json if it ' +
-    'exists, else those of the context)',
-  '--context <name>': 'context to use (default: the current context)',
-  '--endpoint <host:port>': repeatable('Coordinator address (default: the installed pods)'),
-  '--cluster <id>': 'use this verified cluster; "new" after reinstalling the Coordinators',
-  '--simulated-keys <file>':
-    'keys of the simulated TEE, which are copied to the workloads’ namespaces (default: ' +
-    'next to the reference values, else from the cluster)',
-};
-
-/** The flags of a new revision that each name a weakening. */
-export const WEAKENING: Flags = {
-  '--no-mesh': 'take the pods out of the mesh (default: as the previous revision)',
-  '--no-hold-secrets': 'give held Secrets to the host (default: as the previous revision)',
-  '--no-strict': 'stop using --strict (default: as the previous revision)',
-  '--no-encrypt-logs': 'stop encrypting logs to anyone (default: as the previous revision)',
-  '--allow-lost-writes': 'allow writable claims that are not encrypted, whose writes are lost',
-  ...RESTORING,
-};
 
 export const DEPLOY_COMMANDS: readonly Definition[] = [
   command('deploy', {

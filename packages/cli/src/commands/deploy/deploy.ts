@@ -45,13 +45,23 @@ import { connect } from '../../trust/connect.ts';
 import { withVerified } from '../../trust/trust.ts';
 import { storeInitdata } from '../../workspace/initdata.ts';
 import { openWorkspace } from '../../workspace/workspace.ts';
-import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
-import { readInstalled } from '../install/reference-values.ts';
-import { claimOptions, generateOptions, generateRevision, isImportable } from './next-revision.ts';
-import { namespacesOf, needsPrivileges, refuseCopies, withInherited } from './next-revision.ts';
-import type { RevisionOptions } from './next-revision.ts';
-import { openSession, type SessionOptions } from './session.ts';
-import { verdictOf, verifyCluster } from './verification.ts';
+import { generate, type GenerateOptions, type GenerateResult } from '../../generator/generate.ts';
+import { readInstalled } from '../../installation/reference-values.ts';
+import {
+  claimOptions,
+  generateOptions,
+  generateRevision,
+  isImportable,
+} from '../../rollout/next-revision.ts';
+import {
+  namespacesOf,
+  needsPrivileges,
+  refuseCopies,
+  withInherited,
+} from '../../rollout/next-revision.ts';
+import type { RevisionOptions } from '../../rollout/next-revision.ts';
+import { openSession, type SessionOptions } from '../../rollout/open-session.ts';
+import { verdictOf, verifyCluster } from '../../verification/after-rollout.ts';
 import { keyName } from '../../owner-keys/command-name.ts';
 import { openSigner } from '../../owner-keys/signer.ts';
 import { adviceOnKey } from '../../owner-keys/unreadable-shares.ts';

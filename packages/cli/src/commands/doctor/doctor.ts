@@ -5,19 +5,24 @@ import { ClientError, type Client, type EndpointStatus } from '@witan/client';
 import { CodedError, describeError, printable } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import { resolveAddress } from '@witan/transport';
-import { clientFor, type StatusOptions } from '../status/status.ts';
+import { clientFor, type StatusOptions } from '../../trust/status-client.ts';
 import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { findTarget, settingsDirectory } from '../../contexts/find.ts';
 import { CliError } from '../../errors.ts';
 import { appraiseMembers, type MemberAppraisal } from '../../reference-values/member-appraisal.ts';
 import { stepOf } from '../../output/next-steps.ts';
 import { table } from '../../output/printer.ts';
-import { NO_SURROUNDINGS, skip, surroundingsOf, type ApplicationOptions } from './applications.ts';
-import { ownerKeyOf, type CallOptions } from './calls.ts';
-import { explainedBy } from './coordinators.ts';
-import { diagnose } from './diagnosis.ts';
-import { skippedIn, unreachable, type Finding } from './findings.ts';
-import { firmwareFindings } from './firmware.ts';
+import {
+  NO_SURROUNDINGS,
+  skip,
+  surroundingsOf,
+  type ApplicationOptions,
+} from '../../diagnosis/applications.ts';
+import { ownerKeyOf, type CallOptions } from '../../diagnosis/calls.ts';
+import { explainedBy } from '../../diagnosis/coordinators.ts';
+import { diagnose } from '../../diagnosis/diagnosis.ts';
+import { skippedIn, unreachable, type Finding } from '../../diagnosis/findings.ts';
+import { firmwareFindings } from '../../diagnosis/firmware.ts';
 import { readManifest } from '../../manifests/manifest-file.ts';
 import type { Trusted } from '../../trust/trust.ts';
 import { endpointsOf, pinnedDeployment } from '../../trust/connect.ts';

@@ -1,18 +1,7 @@
 /** Defines `witan endorsements`. */
 import { VERIFY_CODES } from '../../exit-codes.ts';
-import { command, group, required, type Definition, type Flags } from '../define.ts';
-import { CLUSTER, FIRST_REFERENCE_VALUES, MANIFEST } from '../flags.ts';
-
-/** Flags for the cache and for downloads. */
-export const CACHE: Flags = {
-  '--endorsements <dir>': 'cache directory (default: $WITAN_ENDORSEMENTS)',
-  '--mirror <name=url...>': 'mirror to use for kds, pcs, certificates, pccs or ocsp',
-  '--proxy <url>': 'proxy to use, or none (default: $HTTPS_PROXY)',
-  '--offline': 'do not use the network',
-  '--max-age <days>': 'refresh CRLs and collateral after this many days (default: 30)',
-  '--trust-root <file...>':
-    'also trust this root certificate, besides those of the vendors (dangerous)',
-};
+import { command, group, required, type Definition } from '../define.ts';
+import { CACHE, CLUSTER, FIRST_REFERENCE_VALUES, MANIFEST } from '../flags.ts';
 
 export const ENDORSEMENTS_COMMANDS: readonly Definition[] = [
   group(

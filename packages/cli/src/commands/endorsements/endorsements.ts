@@ -2,53 +2,36 @@
  * `witan endorsements export`, `import` and `list`: bundles the hardware vendors' certificates,
  * CRLs and collateral in one file for air-gapped sites.
  */
-import { join } from 'node:path';
 import {
-  AMD_ROOTS,
   gpuOcspChains,
-  INTEL_ROOTS,
   parseGpuEvidence,
   signerOcspChains,
   SNP_PRODUCTS,
   type GpuDevice,
   type SnpProduct,
 } from '@witan/attestation';
-import { configDirectory } from '@witan/client';
 import { describeError, type Clock } from '@witan/core';
 import {
   BUNDLE_BYTES_MAX,
-  endorsementSettings,
   exportCommand,
   hardwareEvidence,
   importCommand,
   listCommand,
   parseKey,
-  type DirectoryStoreOptions,
   type EndorsementRequest,
   type GatheredPart,
 } from '@witan/evidence';
 import { systemClock } from '@witan/keys';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
-import { decodeContent } from '../evidence/encoding.ts';
-import { evidenceFileOf, readEvidenceBytes } from '../evidence/evidence-file.ts';
-import { nvidiaDocumentOf } from '../evidence/gpu/recognise.ts';
-import { readGpuValues } from '../evidence/gpu/values-file.ts';
-import { readTrustRoots, warnOfRoots } from '../evidence/trust-roots.ts';
+import { decodeContent } from '../../evidence/encoding.ts';
+import { evidenceFileOf, readEvidenceBytes } from '../../evidence/evidence-file.ts';
+import { nvidiaDocumentOf } from '../../evidence/nvidia-documents.ts';
+import { readGpuValues } from '../../reference-values/gpu-values-file.ts';
 import { refuseExisting } from '../../files.ts';
 import { withInputFile, withOutputFile } from '../../temporary-file.ts';
 import { table, type Output } from '../../output/printer.ts';
-import { warningText } from '../../output/warning-text.ts';
-
-/** Options that all three commands take, as commander gives them. */
-export interface CacheOptions {
-  readonly endorsements?: string;
-  readonly mirror?: readonly string[];
-  readonly proxy?: string;
-  readonly offline?: boolean;
-  readonly maxAge?: string;
-  readonly trustRoot?: readonly string[];
-}
+import { storeOptions, type CacheOptions } from '../../evidence/endorsement-cache.ts';
 
 /** Options of `export`. */
 export interface ExportOptions extends CacheOptions {
@@ -154,41 +137,6 @@ export async function endorsementsList(
       ? `Nothing in ${directory}\n`
       : table([['ENDORSEMENT', 'STATE', 'FETCHED', 'VALID UNTIL'], ...rows]),
   );
-}
-
-/** The store that the options describe. @throws EndorsementsError, CliError */
-export async function storeOptions(
-  { env, printer }: CommandContext,
-  options: CacheOptions,
-  clock: Clock,
-): Promise<DirectoryStoreOptions> {
-  const { endorsements, mirror, proxy, offline, maxAge, trustRoot = [] } = options;
-  const settings = endorsementSettings(
-    {
-      endorsements,
-      'endorsements-mirror': mirror,
-      'endorsements-proxy': proxy,
-      'endorsements-offline': offline,
-      'endorsements-max-age': maxAge,
-    },
-    env,
-  );
-  const roots = await readTrustRoots(trustRoot);
-  printer.note(warnOfRoots(roots));
-  const development = roots.map(({ fingerprint }) => fingerprint);
-  const { given: _given, directory, ...rest } = settings;
-  return {
-    ...rest,
-    directory: directory ?? join(configDirectory(env), 'endorsements'),
-    clock,
-    roots: {
-      snp: { production: AMD_ROOTS, development },
-      tdx: { production: INTEL_ROOTS, development },
-    },
-    onEvent: (event) => {
-      if ('error' in event) printer.note(`Warning: ${event.key}: ${warningText(event.error)}\n`);
-    },
-  };
 }
 
 /** @throws CliError CLI_USAGE */

@@ -19,7 +19,7 @@ import { openSigners } from '../../owner-keys/signer.ts';
 import { withInputFile } from '../../temporary-file.ts';
 import { endpointsOf } from '../../trust/connect.ts';
 import { storedKeys } from '../../workspace/stored.ts';
-import { clientFor, type StatusOptions } from '../status/status.ts';
+import { clientFor, type StatusOptions } from '../../trust/status-client.ts';
 
 const RETRY_MS = 1_000;
 const SKIPPED =

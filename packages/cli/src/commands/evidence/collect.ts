@@ -4,13 +4,14 @@
  */
 import { randomBytes } from 'node:crypto';
 import { encodeAzureEvidence, encodeEvidence } from '@witan/attestation';
-import type { AnyEvidence, CollectOptions } from '@witan/evidence';
+import type { AnyEvidence } from '@witan/evidence';
 import { fromUtf8, toBase64, toHex } from '@witan/core';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
 import { machineProvider } from './providers.ts';
-import { nonceReportData, parseReportData } from './report-data.ts';
+import { nonceReportData, parseReportData } from '../../evidence/report-data.ts';
+import type { EvidenceSource, ProviderOf } from '../../evidence/collector.ts';
 
 /** Options of the command, as commander gives them. */
 export interface CollectEvidenceOptions {
@@ -19,17 +20,6 @@ export interface CollectEvidenceOptions {
   readonly source?: string;
   readonly out?: string;
 }
-
-/** Where evidence may come from. */
-export type EvidenceSource = 'auto' | 'configfs' | 'guest-components' | 'azure';
-
-/** A provider of any kind, as far as the command needs it. */
-export interface Collector {
-  collect(reportData: Uint8Array, options?: CollectOptions): Promise<AnyEvidence>;
-}
-
-/** Makes a provider for a source. */
-export type ProviderOf = (source: EvidenceSource) => Collector;
 
 const SOURCES: readonly EvidenceSource[] = ['auto', 'configfs', 'guest-components', 'azure'];
 

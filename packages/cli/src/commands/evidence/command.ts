@@ -1,33 +1,7 @@
 /** Defines `witan evidence`. */
 import { VERIFY_CODES } from '../../exit-codes.ts';
 import { command, group, repeatable, required, type Definition, type Flags } from '../define.ts';
-import { CACHE } from '../endorsements/command.ts';
-
-/** Flags that say how Kata launches a guest. */
-export const KATA_GUEST: Flags = {
-  '--runtime-class <name>': required('class to measure, such as kata-qemu-snp-runtime-rs'),
-  '--disable-acpi-code':
-    'also keep the guest from running the host’s ACPI code (untested on hardware)',
-  '--serve-evidence': 'let pods get evidence from the guest components, as GPUs need',
-  '--drop-in <file>': repeatable('drop-in that the nodes have in config.d'),
-  '--config <file>': 'Kata configuration (default: the release’s, for the class)',
-  '--kata-version <version>': 'version of the release (default: its file VERSION)',
-  '--command-line <file>':
-    'kernel command line, or a node’s journal that has it (default: calculated)',
-  '--vcpu-type <types>': 'SEV-SNP: CPU models (default: EPYC-v4, as Kata sets)',
-  '--guest-features <masks>': {
-    help: 'SEV-SNP: SEV_FEATURES; 0x21 with debug swap',
-    default: '0x1',
-  },
-};
-
-/** The flag for the oldest accepted firmware. */
-export const MINIMUM_TCB: Flags = {
-  '--minimum-tcb <levels>': repeatable(
-    'SEV-SNP: such as Genoa:bootloader=10,tee=0,snp=23,microcode=84; TDX: Intel’s TCB ' +
-      'evaluation data number',
-  ),
-};
+import { CACHE, KATA_GUEST, MINIMUM_TCB } from '../flags.ts';
 
 const PLATFORM: Flags = {
   '--endorsements <path>': repeatable('file or directory with the certificates for --evidence'),

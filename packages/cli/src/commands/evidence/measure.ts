@@ -3,40 +3,25 @@
  * can derive reference values themselves. One image has many digests; every combination of the
  * given parameters is computed.
  */
-import {
-  CPU_SIGNATURES,
-  cpuSignature,
-  snpLaunchDigests,
-  type DirectBoot,
-  type SnpLaunchDigest,
-  type VmmKind,
-} from '@witan/attestation';
+import { snpLaunchDigests, type DirectBoot, type SnpLaunchDigest } from '@witan/attestation';
 import { fromUtf8, isObject, utf8, type Clock } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import type { CommandContext } from '../../context.ts';
-import { CliError, wrongOption, invalidValues } from '../../errors.ts';
+import { CliError, invalidValues } from '../../errors.ts';
 import { refuseExisting, writeOutput } from '../../files.ts';
 import { table, type Json, type Output } from '../../output/printer.ts';
 import { checkedTemplate } from '../../reference-values/values-template.ts';
 import { weakValueWarnings } from '../../reference-values/weak-values.ts';
 import { readBounded, readBoundedText } from '../../bounded-input.ts';
-import type { SnpHost } from '../../kata/registers.ts';
-import { snpPlatform, type PlatformOptions } from './platform-values.ts';
-
-/** Options of the command, as commander gives them. */
-export interface MeasureOptions extends PlatformOptions {
-  readonly firmware: string;
-  readonly firmwareDigest?: string;
-  readonly kernel?: string;
-  readonly initrd?: string;
-  readonly append?: string;
-  readonly vcpus: string;
-  readonly vcpuType?: string;
-  readonly vmm: string;
-  readonly guestFeatures: string;
-  readonly into?: string;
-  readonly out?: string;
-}
+import { snpPlatform } from '../../evidence/platform-values.ts';
+import {
+  countOf,
+  listOf,
+  snpHostOf,
+  vmmOf,
+  wrongValue,
+  type MeasureOptions,
+} from '../../evidence/launch-options.ts';
 
 const MIB: number = 1024 * 1024;
 /** Firmware lies below 4 GiB; real images have up to 16 MiB. */
@@ -44,8 +29,6 @@ const FIRMWARE_BYTES_MAX: number = 64 * MIB;
 /** The whole file is held in memory while it is hashed. */
 const BOOT_BYTES_MAX: number = 1024 * MIB;
 const VALUES_BYTES_MAX: number = MIB;
-const VMMS: readonly VmmKind[] = ['qemu', 'ec2', 'gce'];
-const DEFAULT_TYPE = 'EPYC-v4';
 const FIRMWARE_ONLY =
   'without --kernel the digest covers the firmware alone, and the host can boot any system';
 const INCOMPLETE = 'witan install also needs a minimum TCB; give --evidence or --minimum-tcb';
@@ -106,14 +89,14 @@ export async function measureLaunch(
 async function launchesOf(options: MeasureOptions): Promise<readonly SnpLaunchDigest[]> {
   const { firmwareDigest, kernel, initrd, append } = options;
   if (firmwareDigest !== undefined && !SHA384_HEX.test(firmwareDigest)) {
-    throw wrong(
+    throw wrongValue(
       '--firmware-digest',
       '48 bytes as lower-case hex',
       `${firmwareDigest.length} signs`,
     );
   }
   if (kernel === undefined && (initrd !== undefined || append !== undefined)) {
-    throw wrong('--kernel', 'the kernel that --initrd and --append belong to', 'none');
+    throw wrongValue('--kernel', 'the kernel that --initrd and --append belong to', 'none');
   }
   const boot = kernel === undefined ? undefined : await readBoot(kernel, initrd, append);
   return snpLaunchDigests(
@@ -129,14 +112,6 @@ async function launchesOf(options: MeasureOptions): Promise<readonly SnpLaunchDi
   );
 }
 
-/** Reads `--vcpu-type` and `--guest-features`. @throws CliError CLI_USAGE */
-export function snpHostOf(options: Pick<MeasureOptions, 'vcpuType' | 'guestFeatures'>): SnpHost {
-  return {
-    vcpuSignatures: listOf('--vcpu-type', options.vcpuType ?? DEFAULT_TYPE, signatureOf),
-    guestFeatures: listOf('--guest-features', options.guestFeatures, featuresOf),
-  };
-}
-
 async function readBoot(
   kernel: string,
   initrd: string | undefined,
@@ -149,51 +124,6 @@ async function readBoot(
       : { initrd: await readBounded({ path: initrd, what: 'initrd' }, BOOT_BYTES_MAX) }),
     ...(commandLine === undefined ? {} : { commandLine }),
   };
-}
-
-function listOf<Item>(
-  option: string,
-  text: string,
-  read: (item: string) => Item | undefined,
-): readonly Item[] {
-  const items = text.split(',').map((item) => item.trim());
-  return items.map((item) => {
-    const value = read(item);
-    if (value !== undefined) return value;
-    throw wrong(option, EXPECTED[option] ?? 'another value', item.slice(0, 80));
-  });
-}
-
-const EXPECTED: Readonly<Record<string, string>> = {
-  '--vmm': VMMS.join(' or '),
-  '--vcpus': 'numbers such as 1,2,4',
-  '--vcpu-type': `${Object.keys(CPU_SIGNATURES).join(', ')} or 0x and the CPUID signature or F/M/S`,
-  '--guest-features': 'SEV_FEATURES as 0x and hex digits',
-};
-
-function vmmOf(item: string): VmmKind | undefined {
-  return VMMS.find((kind) => kind === item);
-}
-
-function countOf(item: string): number | undefined {
-  return /^[1-9][0-9]{0,3}$/.test(item) ? Number(item) : undefined;
-}
-
-/** QEMU's name with or without its version, a signature, or family/model/stepping. */
-function signatureOf(item: string): number | undefined {
-  const name = item.replace(/-v[0-9]+$/, '');
-  const named = Object.entries<number>(CPU_SIGNATURES).find(([known]) => known === name);
-  if (named !== undefined) return named[1];
-  if (/^0x[0-9a-fA-F]{1,8}$/.test(item)) return Number(item);
-  const parts = /^(\d{1,3})\/(\d{1,3})\/(\d{1,2})$/.exec(item)?.slice(1).map(Number);
-  if (parts === undefined) return undefined;
-  const [family = 0, model = 0, stepping = 0] = parts;
-  const fits = family <= 255 + 15 && model <= 255 && stepping <= 15;
-  return fits ? cpuSignature(family, model, stepping) : undefined;
-}
-
-function featuresOf(item: string): bigint | undefined {
-  return /^0x[0-9a-fA-F]{1,16}$/.test(item) ? BigInt(item) : undefined;
 }
 
 /** The new fields alone, or in place of those in one entry or in a file for `install`. */
@@ -239,9 +169,4 @@ function launchToJson(
     vcpuSignature: `0x${vcpuSignature.toString(16)}`,
     guestFeatures: `0x${guestFeatures.toString(16)}`,
   };
-}
-
-function wrong(option: string, expected: string, found: string): CliError {
-  const fields = { option, expected, found };
-  return wrongOption(fields);
 }

@@ -12,7 +12,7 @@ import {
   nodeTpmDevice,
   nodeTsmFileSystem,
 } from '@witan/evidence';
-import type { Collector, EvidenceSource } from './collect.ts';
+import type { Collector, EvidenceSource } from '../../evidence/collector.ts';
 
 /** Error codes that mean a source is absent, so the next one may be tried. */
 const ABSENT: readonly string[] = [

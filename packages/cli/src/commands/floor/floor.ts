@@ -27,7 +27,7 @@ import { CliError } from '../../errors.ts';
 import { readNormalized, readText } from '../../files.ts';
 import { describeKeptState, newestKeeper, type KeeperReport } from '../../output/floor-text.ts';
 import type { Output } from '../../output/printer.ts';
-import { clientFor, type StatusOptions } from '../status/status.ts';
+import { clientFor, type StatusOptions } from '../../trust/status-client.ts';
 import { pinnedDeployment, storeOf, verifiedCluster } from '../../trust/connect.ts';
 
 /** Interval at which `watch` polls a replica, in milliseconds. */

@@ -1,9 +1,7 @@
 /** Defines `witan generate` and `witan post-render`. */
 import { VERIFY_CODES } from '../../exit-codes.ts';
-import { command, repeatable, required, type Definition, type RunContext } from '../define.ts';
-import { RENDER_FLAGS } from './flags.ts';
-import type { GenerateOptions } from './generate.ts';
-import type { GenerateSettings } from './config-file.ts';
+import { command, repeatable, required, type Definition } from '../define.ts';
+import { configuredOptions, RENDER_FLAGS } from '../workload-flags.ts';
 
 export const GENERATE_COMMANDS: readonly Definition[] = [
   command('generate', {
@@ -24,7 +22,10 @@ export const GENERATE_COMMANDS: readonly Definition[] = [
       '--owner alice.pub.pem --out made',
     exitCodes: VERIFY_CODES,
     run: async (context) =>
-      (await import('./generate.ts')).generate(context, await configuredOptions(context)),
+      (await import('../../generator/generate.ts')).generate(
+        context,
+        await configuredOptions(context),
+      ),
   }),
   command('post-render', {
     description: 'run generate as a Helm post-renderer, from standard input to standard output',
@@ -35,9 +36,3 @@ export const GENERATE_COMMANDS: readonly Definition[] = [
       (await import('./post-render.ts')).postRender(context, context.parsed, options),
   }),
 ];
-
-/** The flags of a command, with the defaults from the file of `--config`. */
-export async function configuredOptions({ parsed }: RunContext): Promise<GenerateOptions> {
-  const { withConfigFile } = await import('./config-file.ts');
-  return await withConfigFile(parsed, { file: [], ...parsed.opts<GenerateSettings>() });
-}

@@ -6,10 +6,10 @@ import { constants } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { printable } from '@witan/core';
 import type { Command } from 'commander';
-import { generate, type GenerateOptions } from './generate.ts';
+import { generate, type GenerateOptions } from '../../generator/generate.ts';
 import type { CommandContext } from '../../context.ts';
 import { failureText } from '../../output/printer.ts';
-import { withConfigFile } from './config-file.ts';
+import { withConfigFile } from '../config-file.ts';
 
 const LOG_FILE = 'witan-post-render.log';
 

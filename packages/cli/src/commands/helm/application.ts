@@ -12,7 +12,7 @@ import { openRecorded } from '../../rollout/recorded.ts';
 import type { RolledOut } from '../../rollout/rollout.ts';
 import type { Reader } from '../../approvals/read-values.ts';
 import { storeInitdata } from '../../workspace/initdata.ts';
-import { verdictOf, verifyCluster } from '../deploy/verification.ts';
+import { verdictOf, verifyCluster } from '../../verification/after-rollout.ts';
 import { isOn } from './arguments.ts';
 import type { Helm, Revision } from './client.ts';
 import { migrateLatest, readStored } from './migration.ts';

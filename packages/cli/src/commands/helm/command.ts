@@ -8,10 +8,8 @@ import {
   type Flags,
   type RunContext,
 } from '../define.ts';
-import { CONFIG_DIR, RESTORING, SHOW_LOGS } from '../flags.ts';
-import { INSTALLATION, WEAKENING } from '../deploy/command.ts';
-import { WORKLOAD_SETTINGS } from '../generate/flags.ts';
-import { configuredOptions } from '../generate/command.ts';
+import { CONFIG_DIR, INSTALLATION, RESTORING, SHOW_LOGS, WEAKENING } from '../flags.ts';
+import { configuredOptions, WORKLOAD_SETTINGS } from '../workload-flags.ts';
 import type { HelmOptions, Invocation } from './release.ts';
 
 const RELEASE: Flags = {

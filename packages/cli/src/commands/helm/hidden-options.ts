@@ -9,7 +9,7 @@ import { initdataIn, type Part } from '../../applications/parts.ts';
 import type { Documents } from '../../protections/documents.ts';
 import { RENDERING_FILE } from '../../revisions/store.ts';
 import { refuseWeakenings, type Weakening } from '../../rollout/weakening.ts';
-import type { Generated } from '../deploy/next-revision.ts';
+import type { Generated } from '../../rollout/next-revision.ts';
 import { liveValues, secretValuesIn } from './held.ts';
 import type { ReleaseJob } from './release.ts';
 

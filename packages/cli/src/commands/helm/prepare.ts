@@ -23,8 +23,8 @@ import {
   isImportable,
   recordedOptions,
   type Generated,
-} from '../deploy/next-revision.ts';
-import { generate, type GenerateOptions, type GenerateResult } from '../generate/generate.ts';
+} from '../../rollout/next-revision.ts';
+import { generate, type GenerateOptions, type GenerateResult } from '../../generator/generate.ts';
 import { isOn } from './arguments.ts';
 import { checkRendered, checkReusedValues } from './deployer-record.ts';
 import { secretValuesIn } from './held.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { CommandContext } from '../../context.ts';
 import type { KubeObject } from '../../kubernetes/objects.ts';
-import { openSession, type SessionOptions } from '../deploy/session.ts';
+import { openSession, type SessionOptions } from '../../rollout/open-session.ts';
 import type { Session } from '../../rollout/session.ts';
 import { Steps } from '../../kubernetes/steps.ts';
 import { secondsIn } from '../../duration.ts';
@@ -14,7 +14,7 @@ import { KubernetesPods } from '../../kubectl/pods.ts';
 import { openWorkspace } from '../../workspace/workspace.ts';
 import { isOn, parseArguments, refuseHelmCredentials, type HelmArguments } from './arguments.ts';
 import { Helm } from './client.ts';
-import type { RevisionOptions } from '../deploy/next-revision.ts';
+import type { RevisionOptions } from '../../rollout/next-revision.ts';
 
 /** Parsed command-line options. */
 export interface HelmOptions extends RevisionOptions, SessionOptions {

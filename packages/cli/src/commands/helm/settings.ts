@@ -2,9 +2,13 @@
 import { partOf } from '../../applications/parts.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { RENDERING_FILE, type Revisions } from '../../revisions/store.ts';
-import { generateOptions, withInherited, type RevisionOptions } from '../deploy/next-revision.ts';
-import type { GenerateSettings } from '../generate/config-file.ts';
-import { readInstalled } from '../install/reference-values.ts';
+import {
+  generateOptions,
+  withInherited,
+  type RevisionOptions,
+} from '../../rollout/next-revision.ts';
+import type { GenerateSettings } from '../../generator/generate.ts';
+import { readInstalled } from '../../installation/reference-values.ts';
 import type { ReleaseJob } from './release.ts';
 
 /** How a release is generated. */

@@ -8,7 +8,7 @@ import { createNamespace } from '../../rollout/namespaces.ts';
 import { RevisionSteps } from '../../rollout/revision-steps.ts';
 import { rollOut, type ApplySteps } from '../../rollout/rollout.ts';
 import { withReader } from '../../rollout/session.ts';
-import { needsPrivileges } from '../deploy/next-revision.ts';
+import { needsPrivileges } from '../../rollout/next-revision.ts';
 import { findApplication, report, requireOwn, validate, waits } from './application.ts';
 import { isOn } from './arguments.ts';
 import type { Revision } from './client.ts';

@@ -28,7 +28,7 @@ export const MANIFEST_COMMANDS: readonly Definition[] = [
     flags: { ...EXPECTED_MANIFEST, ...CLUSTER },
     example: 'witan history --endpoint witan-0:7070 --json',
     exitCodes: VERIFY_CODES,
-    run: async (...args) => (await import('./history.ts')).history(...args),
+    run: async (...args) => (await import('../../approvals/history.ts')).history(...args),
   }),
   command('manifest', {
     description: 'print the active manifest, or that of an earlier generation',

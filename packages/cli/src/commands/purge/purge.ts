@@ -5,8 +5,7 @@ import { reportGiven, type CollectOptions } from '../../approvals/one-by-one.ts'
 import { purgeItems } from '../../approvals/purge.ts';
 import { certificateOf } from '../../certificates/stored.ts';
 import type { CommandContext } from '../../context.ts';
-import type { TrustOptions } from '../../trust/trust.ts';
-import { withClient } from '../cluster/cluster.ts';
+import { withClient, type TrustOptions } from '../../trust/trust.ts';
 
 /** @throws CliError for owner keys; ClientError */
 export async function purge(

@@ -1,51 +1,20 @@
 /** `witan recover`: submits owners' shares after a cluster has lost its quorum. */
-import { hardwareOf } from '@witan/attestation';
-import {
-  ClientError,
-  type Client,
-  type EndpointStatus,
-  type PinnedDeployment,
-  type ReplicaStatus,
-  type SettledDeployment,
-  type ShareSubmission,
-  type SubmittedShare,
-} from '@witan/client';
-import { describeError, type ClusterId } from '@witan/core';
-import { encodeShare, type RecoveryShare } from '@witan/keys';
-import { FLOOR_KEEPER_GIVEN_UP, isLossName } from '@witan/manifest';
-import { readManifestFile, parseAccepted } from '../../manifests/manifest-file.ts';
-import type { ValidatedManifest } from '@witan/manifest';
-import { unknownSlot } from '../cluster/cluster.ts';
-import { trusted, type TrustOptions } from '../../trust/trust.ts';
-import { timeoutMsOf, type CommandContext } from '../../context.ts';
-import { CliError, wrongOption } from '../../errors.ts';
-import { SIMULATED_WARNING, type Output } from '../../output/printer.ts';
+import type { EndpointStatus, ReplicaStatus } from '@witan/client';
+import { describeError } from '@witan/core';
+import { trusted } from '../../trust/trust.ts';
+import type { CommandContext } from '../../context.ts';
+import type { Output } from '../../output/printer.ts';
 import { ownerNames } from '../../trust/recoveries.ts';
-import { describeProgress, progressToJson, type NameOf } from './progress-text.ts';
+import { describeProgress, progressToJson, type NameOf } from '../../recovery/progress-text.ts';
+import { readShares } from '../../shares/given-shares.ts';
+import { furthestView, slowSlots } from '../../recovery/watch.ts';
 import {
-  approvedManifest,
-  newestTransition,
-  showApproved,
-  type RecoveredState,
-} from './approved-manifest.ts';
-import { readShares, type GivenShares } from './given-shares.ts';
-import { furthestView, slowSlots, watchRecovery, type RecoveryObservation } from './watch.ts';
-import { connect, expectationsOf, storeOf } from '../../trust/connect.ts';
-
-/** Options of `witan recover`. */
-export interface RecoverOptions extends TrustOptions {
-  readonly share?: readonly string[];
-  readonly key?: readonly string[];
-  readonly ownerKey?: readonly string[];
-  readonly initdata?: readonly string[];
-  readonly acceptMissing?: readonly string[];
-  /** False for `--no-floor`. */
-  readonly floor?: boolean;
-  readonly wait?: string;
-  readonly status?: boolean;
-}
-
-const WAIT_SECONDS_MAX = 86_400;
+  nameOrFingerprint,
+  recoverWith,
+  waitMsOf,
+  warnUnused,
+  type RecoverOptions,
+} from '../../recovery/recover.ts';
 
 /**
  * @throws CliError CLI_RECOVERY_WAITING if all shares were accepted but the cluster is still
@@ -74,275 +43,6 @@ export async function recover(context: CommandContext, options: RecoverOptions):
   return await recoverWith(context, options, given);
 }
 
-function warnUnused({ printer }: CommandContext, option: string, reason: string): void {
-  printer.note(`Warning: ${option} has no effect: ${reason}.\n`);
-}
-
-/** A backup to recover, instead of the replicas' disks. */
-export interface Restore {
-  readonly state: RecoveredState;
-  /**
-   * Uploads it to the Coordinators in this manifest, just before the first share.
-   *
-   * @returns what to do once the cluster serves
-   */
-  readonly send: (trusted: ValidatedManifest) => Promise<string>;
-}
-
-/** Submits the shares, waits for the recovery, and wipes them. */
-export async function recoverWith(
-  context: CommandContext,
-  options: RecoverOptions,
-  { clusterId, shares }: GivenShares,
-  restore?: Restore,
-): Promise<void> {
-  try {
-    const waitMs = waitMsOf(options);
-    const plan = await planOf(context, options, clusterId);
-    const client = await connect(context, options, plan.manifest.coordinators, plan.expected);
-    try {
-      const reviewed = await showApproved(context, plan, options);
-      const nextManifest = await approve(context, client, plan, options, restore?.state);
-      const next = (await restore?.send(plan.manifest)) ?? '';
-      const given = { shares, nextManifest };
-      await refuseUnknownSlots(client, options.acceptMissing ?? []);
-      const submitted = await submitAll(
-        (text) => context.printer.note(text),
-        client,
-        plan,
-        given,
-        options,
-      );
-      const watched = await watchRecovery(context, client, clusterId, waitMs, {
-        owners: submitted.map(({ owner }) => owner),
-        submitAgain: () => submitAll(() => undefined, client, plan, given, options),
-      });
-      await report(reviewed, client, { plan, submitted, watched, options, next });
-    } finally {
-      client.close();
-    }
-  } finally {
-    for (const { value } of shares) value.wipe();
-  }
-}
-
-/** @returns undefined if no owner approves a manifest, or the cluster is already serving */
-async function approve(
-  context: CommandContext,
-  client: Client,
-  plan: Plan,
-  options: RecoverOptions,
-  restored: RecoveredState | undefined,
-): Promise<ShareSubmission['nextManifest']> {
-  const { ownerKey, initdata } = options;
-  if (ownerKey === undefined) {
-    if (initdata !== undefined)
-      warnUnused(context, '--initdata', 'no --owner-key approves a manifest');
-    return undefined;
-  }
-  if (options.manifest === undefined) {
-    throw wrongOption({ option: '--owner-key', expected: '--manifest as well', found: 'none' });
-  }
-  if (restored !== undefined) return await approvedManifest(context, plan, restored, ownerKey);
-  const transitionHash = await newestTransition(
-    context,
-    client,
-    plan.clusterId,
-    timeoutMsOf(options),
-  );
-  if (transitionHash === undefined) return undefined;
-  const isSeen = plan.expected.floor?.transitionHash === transitionHash;
-  const state = { transitionHash, manifest: isSeen ? plan.active : undefined };
-  return await approvedManifest(context, plan, state, ownerKey);
-}
-
-interface Plan {
-  readonly clusterId: ClusterId;
-  /** The active manifest as last seen by this machine, else the given one. */
-  readonly active: ValidatedManifest;
-  readonly manifest: ValidatedManifest;
-  readonly expected: ReturnType<typeof expectationsOf>;
-  readonly floor: PinnedDeployment['floor'] | undefined;
-  readonly nameOf: NameOf;
-}
-
-/**
- * Determines the Coordinators to trust with a share and the floor for the recovery, from the pinned
- * record of the cluster that the share names.
- */
-async function planOf(
-  context: CommandContext,
-  options: RecoverOptions,
-  clusterId: ClusterId,
-): Promise<Plan> {
-  if (options.cluster !== undefined && options.cluster !== clusterId) {
-    const fields = { option: '--cluster', expected: clusterId, found: options.cluster };
-    throw new CliError('CLI_USAGE', 'the share belongs to another cluster', { fields });
-  }
-  const pinned = await storeOf(context, options).load(clusterId);
-  const file =
-    options.manifest === undefined ? undefined : await readManifestFile(options.manifest);
-  if (file?.application !== undefined && options.ownerKey !== undefined) {
-    const expected = 'a whole manifest, because a sealed cluster cannot merge an application';
-    throw wrongOption({ option: '--manifest', expected, found: `application ${file.application}` });
-  }
-  const manifest = file?.manifest ?? (pinned && parseAccepted(pinned.manifest));
-  if (manifest === undefined) {
-    const message = 'no trusted manifest is available; pass --manifest FILE';
-    throw new CliError('CLI_NOTHING_TO_TRUST', message);
-  }
-  const isWithout = options.floor === false;
-  if (pinned === undefined && !isWithout) {
-    const fields = { cluster: clusterId };
-    const message = 'this machine has no floor for the cluster, so it cannot detect a rollback';
-    throw new CliError('CLI_FLOOR_UNKNOWN', message, { fields });
-  }
-  return {
-    clusterId,
-    active: pinned === undefined ? manifest : parseAccepted(pinned.manifest),
-    manifest,
-    expected: pinned === undefined ? { clusterId } : expectationsOf(pinned),
-    floor: isWithout ? undefined : pinned?.floor,
-    nameOf: named(ownerNames({ expected: manifest, pinned })),
-  };
-}
-
-async function submitAll(
-  note: (text: string) => void,
-  client: Client,
-  plan: Plan,
-  given: {
-    readonly shares: readonly RecoveryShare[];
-    readonly nextManifest: ShareSubmission['nextManifest'];
-  },
-  { acceptMissing = [] }: RecoverOptions,
-): Promise<readonly SubmittedShare[]> {
-  const submitted: SubmittedShare[] = [];
-  const { shares, nextManifest } = given;
-  const delivery = { toAllEndpoints: true, noForwarding: listsMachines(plan.manifest) };
-  for (const share of shares) {
-    const bytes = encodeShare(share);
-    try {
-      const word = { floor: plan.floor, acceptMissing, ...(nextManifest && { nextManifest }) };
-      const taken = await client.submitShare({ share: bytes, ...word, ...delivery });
-      submitted.push(taken);
-      const who = plan.nameOf(taken.owner);
-      note(`Share of ${who} accepted by ${taken.endpoint}.\n`);
-    } catch (error) {
-      if (!isNothingToRecover(error)) throw error;
-      note('The cluster is serving: there is nothing to recover.\n');
-    } finally {
-      bytes.wipe();
-    }
-  }
-  return submitted;
-}
-
-/** Whether Coordinators are restricted to certain machines, which a replica cannot know (I12). */
-function listsMachines({ coordinators }: ValidatedManifest): boolean {
-  return coordinators
-    .map(hardwareOf)
-    .some(
-      (values) =>
-        (values.tee === 'snp' ? values.chipIds : values.platformInstanceIds) !== undefined,
-    );
-}
-
-/** Abandoning a misspelled slot has no effect, and the intended slot would still be missing. */
-async function refuseUnknownSlots(client: Client, slots: readonly string[]): Promise<void> {
-  if (slots.length === 0) return;
-  const expected = furthestView(await client.getStatus())?.expected ?? [];
-  const known = [...expected, FLOOR_KEEPER_GIVEN_UP];
-  const unknown = slots.find((slot) => !known.includes(slot) && !isLossName(slot));
-  if (unknown !== undefined && expected.length > 0) throw unknownSlot(unknown, known);
-}
-
-function isNothingToRecover(error: unknown): boolean {
-  return error instanceof ClientError && error.fields['remoteCode'] === 'REPLICA_NOT_RECOVERING';
-}
-
-interface Outcome {
-  readonly plan: Plan;
-  readonly submitted: readonly SubmittedShare[];
-  readonly watched: RecoveryObservation;
-  readonly options: RecoverOptions;
-  /** What to do if the cluster serves. */
-  readonly next: string;
-}
-
-async function report(context: CommandContext, client: Client, outcome: Outcome): Promise<void> {
-  const { plan, submitted, watched } = outcome;
-  const shares = submitted.map(({ owner, endpoint }) => ({
-    owner,
-    name: plan.nameOf(owner),
-    endpoint,
-  }));
-  if (watched.serving) {
-    // Verified as any answer is: the floor, the history, and the recovery that began the epoch.
-    const deployment = await client.getDeployment();
-    if (deployment.kind === 'settled') {
-      checkActive(context, deployment, outcome);
-      context.printer.result<'Recover'>(openJson(deployment, shares), openText(deployment));
-      context.printer.note(outcome.next);
-      return;
-    }
-  }
-  const { view, slow } = watched;
-  context.printer.result<'Recover'>(
-    { ok: false, open: false, shares, progress: view === undefined ? null : progressToJson(view) },
-    view === undefined ? '' : describeProgress(view, plan.nameOf, slow),
-  );
-  const fields = { accepted: submitted.length, obstacle: view?.obstacle?.code ?? 'NONE' };
-  if (fields.obstacle === 'FIRST_OWNERS_DIFFER') throw new CliError('CLI_OTHER_FIRST_OWNERS');
-  throw new CliError('CLI_RECOVERY_WAITING', { fields });
-}
-
-/** The cluster may have opened before the approval arrived, or with another manifest (I13). */
-function checkActive(
-  { printer }: CommandContext,
-  { manifest: active }: SettledDeployment,
-  { plan, options }: Outcome,
-): void {
-  if (options.manifest === undefined || active.digest === plan.manifest.digest) return;
-  if (options.ownerKey !== undefined) {
-    const fields = { expected: plan.manifest.digest, found: active.digest };
-    throw new CliError('CLI_MANIFEST_NOT_ACTIVE', { fields });
-  }
-  printer.note(
-    `Warning: ${options.manifest} is not the active manifest. Without --owner-key, it only ` +
-      'selected the Coordinators to trust; activate it with witan set.\n',
-  );
-}
-
-function openJson(
-  { mark, clusterId, transitionHash, simulated, recovery }: SettledDeployment,
-  shares: Output['Recover']['shares'],
-): Output['Recover'] {
-  return {
-    ok: true,
-    open: true,
-    clusterId,
-    epoch: mark.epoch,
-    generation: mark.generation,
-    commitIndex: mark.commitIndex,
-    transitionHash,
-    recovery: recovery === undefined ? null : { ...recovery },
-    shares,
-    simulated,
-  };
-}
-
-function openText({ mark, clusterId, transitionHash, simulated }: SettledDeployment): string {
-  const index = mark.commitIndex.toLocaleString('en-US');
-  return (
-    `${simulated ? SIMULATED_WARNING : ''}The cluster is serving in epoch ${mark.epoch}.\n` +
-    `  cluster     ${clusterId}\n` +
-    `  mark        generation ${mark.generation} index ${index}\n` +
-    `  transition  ${transitionHash}\n` +
-    'See who authorised it with witan history, and check all of it with witan verify.\n'
-  );
-}
-
 /** Shows each replica's recovery status without submitting shares. */
 async function showStatus(context: CommandContext, options: RecoverOptions): Promise<void> {
   const trust = await trusted(context, options);
@@ -353,7 +53,7 @@ async function showStatus(context: CommandContext, options: RecoverOptions): Pro
   } finally {
     client.close();
   }
-  const nameOf = named(ownerNames(trust));
+  const nameOf = nameOrFingerprint(ownerNames(trust));
   const view = furthestView(answers);
   const reached = answers.filter(({ kind }) => kind === 'ok').length;
   context.printer.result<'Recover'>(
@@ -403,18 +103,4 @@ function describeHeld(status: ReplicaStatus): string {
     'Next: start the other replicas on their disks; no recovery share is needed while this one ' +
     'runs.\n';
   return `${held}${transition}\n${leader === '' ? next : ''}`;
-}
-
-/** Uses the owner's name if it is known. */
-function named(names: ReturnType<typeof ownerNames>): NameOf {
-  return (fingerprint) => names(fingerprint) ?? `owner ${fingerprint.slice(0, 12)}…`;
-}
-
-/** @throws CliError CLI_USAGE */
-function waitMsOf({ wait }: RecoverOptions): number | undefined {
-  if (wait === undefined) return undefined;
-  const seconds = Number(wait);
-  if (seconds >= 0 && seconds <= WAIT_SECONDS_MAX && wait.trim() !== '') return seconds * 1000;
-  const fields = { option: '--wait', expected: `0 to ${WAIT_SECONDS_MAX} seconds`, found: wait };
-  throw wrongOption(fields);
 }

@@ -1,4 +1,4 @@
-/** Defines `witan rotate`, `witan revocations` and `witan root-ca`. */
+/** Defines `witan rotate`, `witan revocations`, `witan root-ca` and `witan cluster confirm`. */
 import { CHANGE_CODES, VERIFY_CODES } from '../../exit-codes.ts';
 import { command, group, type Definition } from '../define.ts';
 import { APPROVAL, CLUSTER, MANIFEST } from '../flags.ts';
@@ -101,5 +101,13 @@ export const ROTATE_COMMANDS: readonly Definition[] = [
     example: 'witan root-ca --out ca.pem --endpoint witan-0:7070',
     exitCodes: VERIFY_CODES,
     run: async (...args) => (await import('./root-ca.ts')).rootCa(...args),
+  }),
+  command('cluster confirm', {
+    description: 'confirm the manifest after an automatic recovery, so other builds can join',
+    flags: { ...MANIFEST, ...APPROVAL, ...CLUSTER },
+    example: 'witan cluster confirm --owner-key alice.key.pem --endpoint witan-0:7070',
+    exitCodes: CHANGE_CODES,
+    run: async (context, options) =>
+      (await import('./rotate.ts')).rotate(context, 'confirm', options),
   }),
 ];

@@ -9,7 +9,7 @@ import type {
   SettledDeployment,
 } from '@witan/client';
 import { epoch } from '@witan/core';
-import { rotationOfText, type RotationStep, type ValidatedManifest } from '@witan/manifest';
+import { rotationOfText, type RotationStep } from '@witan/manifest';
 import { rotationChange } from '../../approvals/change.ts';
 import { collect, reportGiven, sendEach, type CollectOptions } from '../../approvals/one-by-one.ts';
 import { ACTIVATE_SEED, wordsWithCommitment } from '../../checks/seed-commitment.ts';
@@ -23,8 +23,8 @@ import { writeOutput } from '../../files.ts';
 import { namesIn } from '../../output/owner-names.ts';
 import { table, type Output } from '../../output/printer.ts';
 import { unknownName } from '../../unknown-name.ts';
-import { withClient } from '../cluster/cluster.ts';
-import type { TrustOptions } from '../../trust/trust.ts';
+import { withClient, type TrustOptions } from '../../trust/trust.ts';
+import { secretsOf } from '../../manifests/secret-users.ts';
 
 export interface RotateOptions extends TrustOptions, CollectOptions {
   readonly force?: boolean;
@@ -175,11 +175,6 @@ function readStep(words: string, force: boolean): RotationStep {
     : 'a secret’s name (DNS label), or prepare, activate or retire; --force only with these';
   const fields = { expected, found: words.slice(0, 80) };
   throw new CliError('CLI_USAGE', 'unknown rotation step; see --help', { fields });
-}
-
-/** The names of all secrets that workloads of a manifest use. */
-export function secretsOf(manifest: ValidatedManifest): readonly string[] {
-  return [...manifest.workloads.values()].flatMap(({ secrets }) => secrets.map(({ name }) => name));
 }
 
 /** The cluster also rejects this; checking here avoids asking owners to sign a misspelled name. */

@@ -1,18 +1,7 @@
 /** Defines `witan secret`. */
 import { CHANGE_CODES, UPDATE_CODES, VERIFY_CODES } from '../../exit-codes.ts';
-import { command, group, repeatable, type Definition, type Flags } from '../define.ts';
-import { APPROVAL, CLUSTER, MANIFEST } from '../flags.ts';
-
-/** Flags that supply the values of secrets. */
-export const SECRET_VALUES: Flags = {
-  '--from-file <file>': "file with the secret's value; - for standard input",
-  '--allow-empty': 'accept an empty value',
-  '-f, --file <path>': repeatable('Kubernetes file or directory with Secrets, or -'),
-  '--config <file>': 'configuration file of witan generate that marks Secrets as held',
-  '--hold-secrets': 'hold all Secrets of the files, as witan generate does',
-  '-n, --namespace <name>': 'namespace of Secrets that name none (default: default)',
-  '--salt-file <file>': 'private file shared by owners who approve a secret separately',
-};
+import { command, group, repeatable, type Definition } from '../define.ts';
+import { APPROVAL, CLUSTER, MANIFEST, SECRET_VALUES } from '../flags.ts';
 
 const SET_NOTES = `
   NAME is a DNS label, or NAMESPACE/SECRET/KEY for a key of a held Kubernetes Secret. Without

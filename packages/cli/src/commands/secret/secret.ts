@@ -1,15 +1,9 @@
 /** `witan secret set`, `get`, `list` and `delete`. */
-import {
-  prepareSecrets,
-  type Client,
-  type SecretList,
-  type SettledDeployment,
-} from '@witan/client';
+import { prepareSecrets, type Client } from '@witan/client';
 import type { SecretVersion } from '@witan/manifest';
 import { secretsChange, type Change } from '../../approvals/change.ts';
-import { collect, reportGiven, sendEach, type CollectOptions } from '../../approvals/one-by-one.ts';
+import type { CollectOptions } from '../../approvals/one-by-one.ts';
 import { refusePresented } from '../../certificates/stored.ts';
-import { noteClocks } from '../../checks/clocks.ts';
 import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../../context.ts';
 import { Steps } from '../../kubernetes/steps.ts';
 import { pinByKeys } from '../../workspace/workspace.ts';
@@ -20,23 +14,20 @@ import { openSigners } from '../../owner-keys/signer.ts';
 import { brokerValueWarnings, replacedLoginWarnings } from '../../secrets/broker-values.ts';
 import { setsNames } from '../../secrets/proposal.ts';
 import { readValues as readStored } from '../../approvals/read-values.ts';
-import { usersOf } from '../../secrets/users.ts';
+import { usersOf } from '../../manifests/secret-users.ts';
 import { checkCount, checkName, readValues, saltFor } from '../../secrets/values.ts';
-import type { ValueOptions, Values } from '../../secrets/values.ts';
+import type { Values } from '../../secrets/values.ts';
 import { writeStandardOutput } from '../../stdio/streams.ts';
 import { storedKeys } from '../../workspace/stored.ts';
 import { unknownName } from '../../unknown-name.ts';
-import { withClient } from '../cluster/cluster.ts';
-import type { TrustOptions } from '../../trust/trust.ts';
-import { pinnedDeployment } from '../../trust/connect.ts';
-
-export interface SecretChangeOptions extends ClusterOptions, CollectOptions, ValueOptions {}
-
-/** A cluster and its secrets. */
-export interface Found extends SecretList {
-  readonly client: Client;
-  readonly deployment: SettledDeployment;
-}
+import { withClient, type TrustOptions } from '../../trust/trust.ts';
+import {
+  find,
+  requirePinned,
+  submit,
+  type Found,
+  type SecretChangeOptions,
+} from '../../secrets/change.ts';
 
 /** @throws CliError, ClientError */
 export async function secretList(context: CommandContext, options: TrustOptions): Promise<void> {
@@ -169,47 +160,4 @@ function storedVersions(found: Found, names: readonly string[]): readonly Secret
   return stored
     .filter(({ name }) => names.includes(name))
     .map(({ name, version }) => ({ name, version }));
-}
-
-/** Trust on first use is not enough for a value, which cannot be taken back. */
-export async function requirePinned(
-  context: CommandContext,
-  options: ClusterOptions,
-): Promise<void> {
-  if ((await pinnedDeployment(context, options)) !== undefined) return;
-  const message = 'secrets are sent only to a verified cluster; run witan verify first';
-  throw new CliError('CLI_NOTHING_TO_TRUST', message);
-}
-
-/** Reads the active manifest and the list of secrets. */
-export async function find(client: Client): Promise<Found> {
-  const deployment = await client.getDeployment();
-  if (deployment.kind !== 'settled') {
-    throw new CliError('CLI_USAGE', 'the cluster has no manifest yet; run witan set first');
-  }
-  return { client, deployment, ...(await client.listSecrets()) };
-}
-
-/** Collects the approvals of a change, sends it, and prints the result. */
-export async function submit(
-  context: CommandContext,
-  options: SecretChangeOptions,
-  { client, deployment, mark }: Found,
-  change: ReturnType<typeof secretsChange>,
-): Promise<void> {
-  noteClocks(context, mark.timeMs);
-  context.printer.note(change.note);
-  const collected = await collect(context, options, deployment.manifest, change);
-  if (collected.kind === 'prepared') return;
-  const { approvals, names: approvedBy } = collected;
-  if (collected.kind === 'one-by-one') {
-    reportGiven(context, approvedBy, change, await sendEach(client, change, approvals));
-    return;
-  }
-  const { clusterId, previousTransition, action } = change;
-  await client.changeSecrets({ clusterId, previousTransition, ...action, approvals });
-  context.printer.result<'SecretSet'>(
-    { ok: true, clusterId, ...change.json, inEffect: true, approvedBy },
-    `${change.done}. Approved by ${approvedBy.join(', ')}.\n`,
-  );
 }

@@ -9,26 +9,17 @@ import {
   type StatusMark,
 } from '@witan/client';
 import { describeError } from '@witan/core';
-import { parseReferenceValues } from '@witan/attestation';
 import type { CommandContext } from '../../context.ts';
 import { CliError } from '../../errors.ts';
-import { isoTime } from '../evidence/text.ts';
+import { isoTime } from '../../evidence/text.ts';
 import { describeKeeper } from '../../output/floor-text.ts';
 import { SIMULATED_WARNING, table, type Output } from '../../output/printer.ts';
-import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { watchStatuses } from './watch-status.ts';
-import { trusted, type Trusted, type TrustOptions } from '../../trust/trust.ts';
-import { connect } from '../../trust/connect.ts';
+import { clientFor, type StatusOptions } from '../../trust/status-client.ts';
 
 const LEGEND =
   'Members: * leads, + learner, votes later. Confirmed: index of the signed high-water mark;\n' +
   'earlier: no quorum confirms one now; unverified: the history key of the cluster is not known.\n';
-
-export interface StatusOptions extends TrustOptions {
-  readonly referenceValues?: string;
-  /** Goes on until it is interrupted, and shows each change. */
-  readonly watch?: boolean;
-}
 
 /** @throws CliError, ClientError */
 export async function status(context: CommandContext, options: StatusOptions): Promise<void> {
@@ -56,23 +47,6 @@ export async function status(context: CommandContext, options: StatusOptions): P
   const failed = answers.find((answer) => answer.kind === 'failed');
   if (failed?.kind === 'failed') throw failed.error;
   throw new CliError('CLI_NO_ENDPOINT', 'no Coordinator endpoint is configured');
-}
-
-/** A client for replicas that may have no manifest yet. @throws CliError, ClientError */
-export async function clientFor(context: CommandContext, options: StatusOptions): Promise<Trusted> {
-  const { referenceValues } = options;
-  if (referenceValues === undefined) return await trusted(context, options);
-  const coordinators = await coordinatorsIn(referenceValues);
-  return {
-    client: await connect(context, options, coordinators),
-    pinned: undefined,
-    expected: undefined,
-  };
-}
-
-async function coordinatorsIn(path: string) {
-  const { coordinators } = await readReferenceValues(path);
-  return coordinators.map((value, index) => parseReferenceValues(value, `coordinators[${index}]`));
 }
 
 function answerToJson(answer: EndpointStatus): Output['Status']['replicas'][number] {

@@ -5,7 +5,7 @@ import { fieldsOf } from '@witan/core';
 import { initdataOf, type KubeObject } from '../../kubernetes/objects.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
 import { configurationOf, type Documents } from '../../protections/documents.ts';
-import { blocked } from './live.ts';
+import { blocked } from '../../installation/live.ts';
 
 /** The slots that have no reachable voter. */
 export function slotsDown(

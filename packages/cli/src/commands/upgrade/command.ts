@@ -2,7 +2,7 @@
 import { UPDATE_CODES } from '../../exit-codes.ts';
 import { command, repeatable, type Definition, type Flags } from '../define.ts';
 import { CONFIG_DIR, INITDATA, MANIFEST, VERBOSE } from '../flags.ts';
-import { COORDINATOR_SETTINGS, INSTALL_FILES } from '../install/command.ts';
+import { COORDINATOR_SETTINGS, INSTALL_FILES } from '../coordinator-flags.ts';
 import type { GivenOptions } from './upgrade.ts';
 
 const ROLLOUT: Flags = {

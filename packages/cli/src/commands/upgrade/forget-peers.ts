@@ -6,8 +6,8 @@
 import type { ClusterMember, MembersAnswer } from '@witan/client';
 import { fieldsOf } from '@witan/core';
 import type { KubeObject } from '../../kubernetes/objects.ts';
-import type { PreparedInstallation } from '../install/install.ts';
-import { blocked, countUpdated } from './live.ts';
+import type { PreparedInstallation } from '../../installation/resolve.ts';
+import { blocked, countUpdated } from '../../installation/live.ts';
 import type { ClusterState } from './owners.ts';
 
 /** Entries for `peers` that accept only the current members. */

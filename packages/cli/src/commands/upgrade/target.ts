@@ -4,30 +4,31 @@
  */
 import { dirname } from 'node:path/posix';
 import { isDeepStrictEqual } from 'node:util';
-import { parseReferenceValues } from '@witan/attestation';
 import type { MembersAnswer } from '@witan/client';
-import { fieldsOf, fromUtf8 } from '@witan/core';
+import { fieldsOf } from '@witan/core';
 import { installation, isOnAzure, type Placement } from '@witan/kubernetes';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { CommandContext } from '../../context.ts';
 import { initdataOf } from '../../kubernetes/objects.ts';
-import { refuseLoopbackImage } from '../install/guest-pull.ts';
+import { refuseLoopbackImage } from '../../installation/guest-pull.ts';
 import {
   resolveInstallation,
   type InstallOptions,
   type PreparedInstallation,
   type ResolvedInstallation,
-} from '../install/install.ts';
+} from '../../installation/resolve.ts';
 import {
+  coordinatorsIn,
   coordinatorsWith,
+  digestIn,
   peersOf,
   type Installed,
   type MeasuredImages,
-} from '../install/reference-values.ts';
+} from '../../installation/reference-values.ts';
 import { configurationOf, type Documents, type Initdata } from '../../protections/documents.ts';
 import type { ReferenceValuesFile } from '../../reference-values/reference-values-file.ts';
 import { isLimited, limitedTo, trustedVoters } from './forget-peers.ts';
-import { blocked, type Live } from './live.ts';
+import { blocked, type Live } from '../../installation/live.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Everything that is known about the installation before a change. */
@@ -54,16 +55,6 @@ const PLACEMENT = {
   tolerations: 'toleration',
   imagePullSecrets: 'imagePullSecret',
 } as const;
-
-/** The digest of the initdata that an entry of a manifest or of the reference values expects. */
-export function digestIn(entry: unknown): string {
-  return configurationOf(parseReferenceValues(entry, 'coordinators'));
-}
-
-/** The entries as the manifest has them. */
-export function coordinatorsIn({ bytes }: ValidatedManifest): readonly unknown[] {
-  return (JSON.parse(fromUtf8(bytes)) as { readonly coordinators: unknown[] }).coordinators;
-}
 
 /** Whether the options change where the pods run. */
 export function changesPlacement(options: InstallOptions): boolean {

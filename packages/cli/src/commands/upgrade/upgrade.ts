@@ -11,9 +11,9 @@ import { usesProcessorKey } from '@witan/keys';
 import { objectsOf, readSources } from '@witan/kubernetes';
 import { memoryOf, slotsOf } from '@witan/kubernetes/settings';
 import type { ValidatedManifest } from '@witan/manifest';
-import { refreshSchedule } from '../backup/schedule.ts';
-import { verdictOf } from '../deploy/verification.ts';
-import { verify } from '../verify/verify.ts';
+import { refreshSchedule } from '../../installation/backup-schedule.ts';
+import { verdictOf } from '../../verification/after-rollout.ts';
+import { verify } from '../../verification/verify.ts';
 import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { initdataOf } from '../../kubernetes/objects.ts';
 import { fetchSimulatedKeys } from '../../rollout/namespaces.ts';
@@ -22,8 +22,14 @@ import { Steps } from '../../kubernetes/steps.ts';
 import { missingOption, wrongOption } from '../../errors.ts';
 import { exists, writeOutput } from '../../files.ts';
 import { DEPLOY_DIRECTORY } from '../../workspace/file-names.ts';
-import { writeObjects, writeValues, type InstallOptions } from '../install/install.ts';
-import { forgetReplaced, readInstalled } from '../install/reference-values.ts';
+import { writeObjects, writeValues } from '../../installation/write.ts';
+import type { InstallOptions } from '../../installation/resolve.ts';
+import {
+  coordinatorsIn,
+  digestIn,
+  forgetReplaced,
+  readInstalled,
+} from '../../installation/reference-values.ts';
 import { shellWord } from '../../output/shell-word.ts';
 import { kubectlFailed } from '../../kubectl/kubectl.ts';
 import { LAUNCH_RECORD } from '../../kata/launch-record.ts';
@@ -42,7 +48,14 @@ import { fetchValues, publishValues } from '../../workspace/published.ts';
 import { clusterOptionsIn, openWorkspace, type Workspace } from '../../workspace/workspace.ts';
 import { requireHealthy, slotsDown, workloadsAtRisk } from './checks.ts';
 import { isLimited, moveLeadership } from './forget-peers.ts';
-import { blocked, countUpdated, readLive, waitForRollout, type Live, type Named } from './live.ts';
+import {
+  blocked,
+  countUpdated,
+  readLive,
+  waitForRollout,
+  type Live,
+  type Named,
+} from '../../installation/live.ts';
 import {
   Owners,
   waiting,
@@ -50,14 +63,7 @@ import {
   type ClusterState,
   type OwnerOptions,
 } from './owners.ts';
-import {
-  changesPlacement,
-  chooseTarget,
-  coordinatorsIn,
-  digestIn,
-  outdated,
-  type Target,
-} from './target.ts';
+import { changesPlacement, chooseTarget, outdated, type Target } from './target.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
 
 /** Parsed command-line options; `replicas` is set for `witan scale`. */

@@ -14,7 +14,7 @@ import type { ClusterOptions, CommandContext } from '../../context.ts';
 import { CliError, missingOption } from '../../errors.ts';
 import { refuseExisting } from '../../files.ts';
 import { readKeyFile } from '../../owner-keys/key-file.ts';
-import { readShares } from '../recovery/given-shares.ts';
+import { readShares } from '../../shares/given-shares.ts';
 import { decryptImage, readLabels } from '../../volume-image/index.ts';
 import { storeOf } from '../../trust/connect.ts';
 

@@ -16,8 +16,7 @@ import type { CommandContext } from '../../context.ts';
 import { missingOption, wrongOption } from '../../errors.ts';
 import { table, type Output } from '../../output/printer.ts';
 import { unknownName } from '../../unknown-name.ts';
-import { withClient } from '../cluster/cluster.ts';
-import type { TrustOptions } from '../../trust/trust.ts';
+import { withClient, type TrustOptions } from '../../trust/trust.ts';
 
 export interface VolumeListOptions extends TrustOptions {
   readonly workload?: string;

@@ -2,7 +2,7 @@
 import { MIB } from '@witan/kubernetes';
 import { namesPolicyFile } from '../../../kata/closed-guest.ts';
 import { splitParameters } from '../../../kata/command-line.ts';
-import { writeNodeFiles } from '../../evidence/kata/drop-in.ts';
+import { writeNodeFiles } from '../../../kata/drop-in.ts';
 import type { Probes } from '../probes.ts';
 import { Failure } from '../report.ts';
 import { readProbes, type GuestPod } from './guest.ts';

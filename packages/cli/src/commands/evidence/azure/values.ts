@@ -20,8 +20,12 @@ import { CliError, missingOption, wrongOption } from '../../../errors.ts';
 import { refuseExisting, writeOutput } from '../../../files.ts';
 import { table, type Json } from '../../../output/printer.ts';
 import { readBounded } from '../../../bounded-input.ts';
-import { evaluationNumber, snpMinimums, verifiedClaims } from '../platform-values.ts';
-import type { PlatformOptions } from '../platform-values.ts';
+import {
+  evaluationNumber,
+  snpMinimums,
+  verifiedClaims,
+} from '../../../evidence/platform-values.ts';
+import type { PlatformOptions } from '../../../evidence/platform-values.ts';
 import { openBootInputs, shellParameter } from './boot-inputs.ts';
 
 /** Options of the command, as commander gives them. */

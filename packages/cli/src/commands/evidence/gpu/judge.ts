@@ -16,7 +16,7 @@ import {
 import type { UnixMillis } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { checkTopology, claimsOf, type DeviceClaims } from './devices.ts';
-import type { NvidiaDocument } from './recognise.ts';
+import type { NvidiaDocument } from '../../../evidence/nvidia-documents.ts';
 import { checkRim, parseRim, rimOcspChains } from './rim.ts';
 
 /** What a document is checked against. */

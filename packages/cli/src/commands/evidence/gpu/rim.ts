@@ -15,7 +15,7 @@ import { bytesEqual, BytesError, fromBase64, fromUtf8, isObject, utf8 } from '@w
 import type { UnixMillis } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { Element } from '@xmldom/xmldom';
-import { decodeContent } from '../encoding.ts';
+import { decodeContent } from '../../../evidence/encoding.ts';
 import { canonicalXml, malformedRim, parseXml } from './canonical-xml.ts';
 
 /** A parsed RIM, not yet verified. */

@@ -3,11 +3,11 @@ import { AttestationError, parseGpuEvidence, type GpuDevice } from '@witan/attes
 import { normalizeTextFile } from '@witan/core';
 import { createHttpFetch, EndorsementsError, type EndorsementStoreOptions } from '@witan/evidence';
 import { wrongOption } from '../../../errors.ts';
-import { decodeContent } from '../encoding.ts';
-import { readEvidenceBytes } from '../evidence-file.ts';
+import { decodeContent } from '../../../evidence/encoding.ts';
+import { readEvidenceBytes } from '../../../evidence/evidence-file.ts';
 import { readBounded, unusable, type Source } from '../../../bounded-input.ts';
 import { rimIdsOf } from './devices.ts';
-import { nvidiaDocumentOf } from './recognise.ts';
+import { nvidiaDocumentOf } from '../../../evidence/nvidia-documents.ts';
 import { parseRim, RIM_BYTES_MAX, type Rim } from './rim.ts';
 
 /** Where RIMs come from. */

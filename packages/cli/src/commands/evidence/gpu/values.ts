@@ -16,14 +16,14 @@ import {
 import type { Clock, UnixMillis } from '@witan/core';
 import { createEndorsementStore, type EndorsementStoreOptions } from '@witan/evidence';
 import { nodeCrypto as crypto, systemClock } from '@witan/keys';
-import { storeOptions, type CacheOptions } from '../../endorsements/endorsements.ts';
+import { storeOptions, type CacheOptions } from '../../../evidence/endorsement-cache.ts';
 import type { CommandContext } from '../../../context.ts';
 import { CliError, missingOption, wrongOption } from '../../../errors.ts';
 import { refuseExisting, writeOutput } from '../../../files.ts';
 import { table } from '../../../output/printer.ts';
-import { gatherEndorsements } from '../verify/endorsement-paths.ts';
-import { readableTimes } from '../text.ts';
-import { timeOf } from '../verify/verify.ts';
+import { gatherEndorsements } from '../../../evidence/endorsement-paths.ts';
+import { readableTimes } from '../../../evidence/text.ts';
+import { timeOf } from '../../../evidence/verification.ts';
 import { checkRim, rimOcspChains } from './rim.ts';
 import { findRims, readDevices, type FoundRim, type RimOptions } from './sources.ts';
 

@@ -12,27 +12,28 @@ import {
 } from '../../../reference-values/guests.ts';
 import { table } from '../../../output/printer.ts';
 import { readValuesObject } from '../../../reference-values/reference-values-file.ts';
-import { checkRuntimeClass, isGpuClass } from '../../../reference-values/runtime-class.ts';
+import { checkRuntimeClass } from '../../../reference-values/runtime-class.ts';
 import { checkedTemplate } from '../../../reference-values/values-template.ts';
 import {
   isRealHardware,
   SNP_ACPI_WARNING,
   weakValueWarnings,
 } from '../../../reference-values/weak-values.ts';
-import { measurementsIn } from '../found-measurements.ts';
-import { snpHostOf } from '../measure.ts';
-import { snpPlatform, tdxPlatform, type PlatformOptions } from '../platform-values.ts';
-import { checkGuest, namesPolicyFile, type Closure } from '../../../kata/closed-guest.ts';
-import { requireCalculable, kataCommandLine } from '../../../kata/command-line.ts';
+import { measurementsIn } from '../../../evidence/found-measurements.ts';
+import { snpHostOf } from '../../../evidence/launch-options.ts';
 import {
-  describeNodeFiles,
-  withClosingParameters,
-  writeNodeFiles,
-  type NodeFiles,
-} from './drop-in.ts';
-import { describeExplanations, explainMeasurements, type Explanation } from './explain.ts';
+  snpPlatform,
+  tdxPlatform,
+  type PlatformOptions,
+} from '../../../evidence/platform-values.ts';
+import { checkGuest, type Closure } from '../../../kata/closed-guest.ts';
+import { describeNodeFiles, writeNodeFiles, type NodeFiles } from '../../../kata/drop-in.ts';
+import {
+  describeExplanations,
+  explainMeasurements,
+  type Explanation,
+} from '../../../kata/explain.ts';
 import { recordDigest, recordOf } from '../../../kata/launch-record.ts';
-import { recordedCommandLine, withVcpus } from '../../../kata/recorded-line.ts';
 import {
   countsUpTo,
   rtmr2Values,
@@ -40,26 +41,10 @@ import {
   tdxImage,
   type CommandLineOf,
 } from '../../../kata/registers.ts';
-import {
-  readKataGuest,
-  readShortText,
-  type KataGuest,
-  type ReleaseOptions,
-} from '../../../kata/release.ts';
-import { compareRecorded, unsafe } from '../../../kata/safety.ts';
-import { HYPERVISOR, isBefore, sizingOf, Table } from '../../../kata/settings.ts';
-
-/** The options that say how Kata launches a guest. */
-export interface GuestOptions extends ReleaseOptions {
-  /** With either of these two, the nodes' configuration is measured as it is. */
-  readonly defaultPolicyDenies?: boolean;
-  readonly allowOpenDefaultPolicy?: boolean;
-  readonly disableAcpiCode?: boolean;
-  readonly serveEvidence?: boolean;
-  readonly commandLine?: string;
-  readonly vcpuType?: string;
-  readonly guestFeatures: string;
-}
+import type { KataGuest } from '../../../kata/release.ts';
+import { unsafe } from '../../../kata/safety.ts';
+import { HYPERVISOR, sizingOf, Table } from '../../../kata/settings.ts';
+import { guestToMeasure, type GuestOptions } from '../../../reference-values/guest-to-measure.ts';
 
 /** Options as commander gives them. */
 export interface ReferenceValuesOptions extends GuestOptions, PlatformOptions {
@@ -141,10 +126,6 @@ export async function kataReferenceValues(
   );
 }
 
-function isLeftOpen(options: GuestOptions): boolean {
-  return options.defaultPolicyDenies === true || options.allowOpenDefaultPolicy === true;
-}
-
 /** @throws CliError CLI_KATA_UNSAFE for an open guest, unless the owner has asked for one */
 function openGuestWarnings(
   { isClosed }: Closure,
@@ -184,47 +165,6 @@ function requireAttestationAgent(guest: KataGuest): void {
 function mostVcpus({ maxVcpus }: ReferenceValuesOptions): number {
   if (/^[1-9]\d*$/.test(maxVcpus) && Number(maxVcpus) <= VCPUS_MAX) return Number(maxVcpus);
   throw wrongOption({ option: '--max-vcpus', expected: `1 to ${VCPUS_MAX}`, found: maxVcpus });
-}
-
-/** A guest as the nodes must launch it. */
-export interface Launched {
-  /** The release with the owner's drop-ins. */
-  readonly given: KataGuest;
-  /** The same object, unless Witan adds a drop-in. */
-  readonly guest: KataGuest;
-  readonly lineOf: CommandLineOf;
-  readonly warnings: readonly string[];
-}
-
-/** Reads a release, and closes its guest unless an option says otherwise. @throws CliError */
-export async function guestToMeasure(directory: string, options: GuestOptions): Promise<Launched> {
-  const { commandLine: path, disableAcpiCode = false, runtimeClass } = options;
-  if (disableAcpiCode && (isLeftOpen(options) || isGpuClass(runtimeClass))) {
-    const found = isLeftOpen(options) ? 'an option for the default policy' : runtimeClass;
-    const expected = 'a closed guest without GPUs';
-    throw wrongOption({ option: '--disable-acpi-code', expected, found });
-  }
-  if (options.serveEvidence === true && isLeftOpen(options)) {
-    const found = 'an option for the default policy';
-    throw wrongOption({ option: '--serve-evidence', expected: 'a closed guest', found });
-  }
-  const given = await readKataGuest(directory, options);
-  const recorded =
-    path === undefined
-      ? undefined
-      : recordedCommandLine(await readShortText(path, 'command line'), path);
-  const isAsGiven = isLeftOpen(options) || (recorded !== undefined && !namesPolicyFile(recorded));
-  const guest = isAsGiven ? given : withClosingParameters(given, options);
-  if (recorded !== undefined) {
-    const warnings = compareRecorded(withVcpus(recorded, 1), kataCommandLine(guest, 1));
-    return { given, guest, lineOf: (vcpus) => withVcpus(recorded, vcpus), warnings };
-  }
-  requireCalculable(guest);
-  const newer =
-    `Kata ${guest.version} is newer than 4.1, whose command line was assumed; if attestation ` +
-    'fails, give the one from the node’s journal with --command-line';
-  const warnings = isBefore(guest.version, 4, 2) ? [] : [newer];
-  return { given, guest, lineOf: (vcpus) => kataCommandLine(guest, vcpus), warnings };
 }
 
 async function measureSnp(

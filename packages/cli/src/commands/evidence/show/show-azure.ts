@@ -14,7 +14,7 @@ import { nodeCrypto } from '@witan/keys';
 import { bitLines, describeBits, TD_ATTRIBUTE_NAMES, XFAM_NAMES } from './bits.ts';
 import { readFields, type Field, type FieldRow } from './fields.ts';
 import { snpFields } from './show-snp.ts';
-import { shortened } from '../text.ts';
+import { shortened } from '../../../evidence/text.ts';
 
 /** Fields under a heading; `error` where a parser refuses the part. */
 export interface ShownSection {

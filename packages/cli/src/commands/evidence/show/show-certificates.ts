@@ -20,7 +20,7 @@ import { BytesError, fromUtf8, toHex } from '@witan/core';
 import type { AnyEvidence } from '@witan/evidence';
 import { nodeCrypto } from '@witan/keys';
 import { parsed } from './show-tdx.ts';
-import { isoTime } from '../text.ts';
+import { isoTime } from '../../../evidence/text.ts';
 
 /** A certificate or CRL for display. */
 export interface ShownCertificate {

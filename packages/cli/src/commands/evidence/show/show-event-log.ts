@@ -12,7 +12,7 @@ import { toHex } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import type { Field } from './fields.ts';
 import { plain, type ShownSection } from './show-azure.ts';
-import { shortened } from '../text.ts';
+import { shortened } from '../../../evidence/text.ts';
 
 /** Event types (TCG PC Client Platform Firmware Profile, section 10.4). */
 const TYPES: ReadonlyMap<number, string> = new Map([

@@ -14,15 +14,15 @@ import {
   tpmQuoteOf,
   type TpmQuote,
 } from '@witan/attestation';
-import { decodeContent, type Content } from '../encoding.ts';
-import { nvidiaDocumentOf } from '../gpu/recognise.ts';
+import { decodeContent, type Content } from '../../../evidence/encoding.ts';
+import { nvidiaDocumentOf } from '../../../evidence/nvidia-documents.ts';
 import { readBounded } from '../../../bounded-input.ts';
-import { materialOf, type FoundDocument, type Material } from '../material.ts';
+import { materialOf, type FoundDocument, type Material } from '../../../evidence/material.ts';
 import { attestSections, hclSections, plain, quoteSections } from './show-azure.ts';
 import type { ShownSection } from './show-azure.ts';
 import { shownCertificate, shownCrl, type ShownCertificate } from './show-certificates.ts';
 import { ccelSections, eventLogSections } from './show-event-log.ts';
-import { isoTime } from '../text.ts';
+import { isoTime } from '../../../evidence/text.ts';
 
 /** The displayed content of such a file. */
 export interface ShownOther {
@@ -42,7 +42,7 @@ export async function readOther(path: string): Promise<ShownOther | undefined> {
   const content = decodeContent(bytes);
   const nvidia = nvidiaDocumentOf(content);
   if (nvidia !== undefined) {
-    const { showNvidia } = await import('../gpu/show.ts');
+    const { showNvidia } = await import('./show-gpu.ts');
     const { format, encoding } = nvidia;
     return { format, encoding, fileBytes: bytes.byteLength, ...showNvidia(nvidia) };
   }

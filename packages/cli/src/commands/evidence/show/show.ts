@@ -17,14 +17,14 @@ import {
 import { describeError, isAllZero } from '@witan/core';
 import type { CommandContext } from '../../../context.ts';
 import { table, type Printer, type Output } from '../../../output/printer.ts';
-import { readEvidenceFile, type EvidenceFile } from '../evidence-file.ts';
+import { readEvidenceFile, type EvidenceFile } from '../../../evidence/evidence-file.ts';
 import type { Field } from './fields.ts';
 import { certificatesIn, type ShownCertificate } from './show-certificates.ts';
 import { hclSections, quoteSections, type ShownSection } from './show-azure.ts';
 import { readOther, type ShownOther } from './show-other.ts';
 import { snpFields } from './show-snp.ts';
 import { tdxFields } from './show-tdx.ts';
-import { folded } from '../text.ts';
+import { folded } from '../../../evidence/text.ts';
 
 const HEX_COLUMNS = 64;
 

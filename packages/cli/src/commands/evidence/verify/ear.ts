@@ -8,7 +8,7 @@ import { fromHex } from '@witan/core';
 import type { Json } from '../../../output/printer.ts';
 import { verificationToJson } from './verdict-json.ts';
 import { VERSION } from '../../../version.ts';
-import type { Verification } from './verify.ts';
+import type { Verification } from '../../../evidence/verification.ts';
 
 /**
  * Token formats by user-facing name, with their profiles. A newer EAR draft gets a new entry,

@@ -9,7 +9,7 @@ import { CliError, missingOption, wrongOption } from '../../../errors.ts';
 import { refuseExisting, writeOutput } from '../../../files.ts';
 import { EAR_PROFILES, earClaims, type EarForm } from './ear.ts';
 import { readBounded, readBoundedText } from '../../../bounded-input.ts';
-import type { Verification } from './verify.ts';
+import type { Verification } from '../../../evidence/verification.ts';
 
 /** A token that can be written once there is a verdict. */
 export interface TokenTarget {

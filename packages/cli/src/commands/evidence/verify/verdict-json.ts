@@ -2,8 +2,8 @@
 import type { Check } from '@witan/attestation';
 import { toHex } from '@witan/core';
 import type { Json, Output } from '../../../output/printer.ts';
-import { isoTime } from '../text.ts';
-import type { Verification } from './verify.ts';
+import { isoTime } from '../../../evidence/text.ts';
+import type { Verification } from '../../../evidence/verification.ts';
 
 /** One object; absent values are null. */
 export function verificationToJson(verification: Verification): Output['EvidenceVerify'] {

@@ -2,10 +2,10 @@
 import { AttestationError, measurementHint, type Check, type Claims } from '@witan/attestation';
 import { nodeCrypto } from '@witan/keys';
 import { SIMULATED_WARNING, table } from '../../../output/printer.ts';
-import type { AppraisedEntry, Appraisal } from './judge.ts';
-import { isoTime, readableTimes, shortened } from '../text.ts';
-import { warnOfRoots } from '../trust-roots.ts';
-import type { Verification } from './verify.ts';
+import type { AppraisedEntry, Appraisal } from '../../../evidence/judge.ts';
+import { isoTime, readableTimes, shortened } from '../../../evidence/text.ts';
+import { warnOfRoots } from '../../../evidence/trust-roots.ts';
+import type { Verification } from '../../../evidence/verification.ts';
 
 const SHOWN_CHARS_MAX = 72;
 
