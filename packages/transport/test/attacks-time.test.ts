@@ -67,13 +67,14 @@ describe('time and room', () => {
       limits: { handshakeTimeoutMs: 2_000, evidenceBytesMax: big.byteLength },
       prover: { evidenceTypes: ['fake'], prove: async () => big },
     });
-    const ends: RawEnd[] = [];
-    for (let i = 0; i < 8; i += 1) {
-      const end = await attackServer(fixture.port, makeIdentity());
+    // All connect first: encoding the evidence for one could outlast another's TLS handshake.
+    const ends = await Promise.all(
+      Array.from({ length: 8 }, () => attackServer(fixture.port, makeIdentity())),
+    );
+    for (const end of ends) {
       end.socket.pause();
       end.hello(helloOf('client'));
       end.verdict('accepted');
-      ends.push(end);
     }
     await fixture.event('handshake-failed', 8);
     for (const event of fixture.events) {
@@ -105,15 +106,17 @@ describe('time and room', () => {
 });
 
 describe('a peer whose collateral ends', () => {
-  /** The collateral ends in 400 ms of this clock, which runs a year ahead of the machine's. */
   const YEAR_MS = 365 * 24 * 3_600_000;
-  const ahead: Clock = { now: () => (Date.now() + YEAR_MS) as UnixMillis };
+  let nowMs = Date.now() + YEAR_MS;
+  /** Only the tests advance it, so the collateral cannot expire during a slow handshake. */
+  const ahead: Clock = { now: () => nowMs as UnixMillis };
   const EXPIRED = { kind: 'closed-here', reason: 'evidence no longer accepted: EXPIRED' };
 
   it('is closed by the server then, by the clock that was given', async () => {
     const replica = verifier({ validUntilMs: ahead.now() + 400 });
     const fixture = await serve({ clock: ahead, verifiers: { replica } });
     const connection = await fixture.connect('replica');
+    nowMs += 400;
     expect(await connection.closed).toEqual({ kind: 'lost' });
     expect((await fixture.event('connection-closed')).reason).toEqual(EXPIRED);
     // It was asked once more before that: newer collateral would have kept the connection.
@@ -125,6 +128,7 @@ describe('a peer whose collateral ends', () => {
     const fixture = await serve();
     const own = verifier({ validUntilMs: ahead.now() + 400 });
     const connection = await fixture.connect('client', { clock: ahead, verifier: own });
+    nowMs += 400;
     expect(await connection.closed).toEqual(EXPIRED);
   });
 
