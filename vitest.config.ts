@@ -5,7 +5,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { testFiles, type Project } from './scripts/test-suites.ts';
 
 /**
- * Vitest starts with the largest files. These and the smoke tests are small but take minutes:
+ * Vitest starts with the largest files. These and the smoke test are small but take minutes:
  * started last, they would leave the other workers idle.
  */
 const FIRST = [
@@ -24,15 +24,13 @@ class LongestFirst extends BaseSequencer {
 }
 
 const FILES = [...testFiles()];
-const UNIT = { testTimeout: 60_000 };
-/**
- * Node loads the product's sources, which run faster without vitest's support for `vi.mock`. The
- * setting leaks into other projects of the same run, so no project of `npm test` has it.
- */
+/** Node loads the product's sources, which run faster without vitest's support for `vi.mock`. */
 const NATIVE = { server: { deps: { external: [/\/(packages|chaos)\/[^/]+\/(src|testing)\//] } } };
-const CLUSTER = { testTimeout: 180_000, hookTimeout: 180_000 };
-/** Except for the smoke tests, real clusters run after the unit tests, two files at a time. */
-const CLUSTERS = { ...CLUSTER, ...NATIVE, maxWorkers: 2, sequence: { groupOrder: 1 } };
+const TIMEOUTS = { testTimeout: 60_000, hookTimeout: 60_000 };
+const UNIT = { ...NATIVE, ...TIMEOUTS };
+const CLUSTER = { ...NATIVE, testTimeout: 180_000, hookTimeout: 180_000 };
+/** Except for the smoke test, real clusters run after the unit tests, two files at a time. */
+const CLUSTERS = { ...CLUSTER, maxWorkers: 2, sequence: { groupOrder: 1 } };
 
 function project(
   name: Project,
@@ -54,7 +52,9 @@ export default defineConfig({
       project('pure', { ...UNIT, isolate: false }),
       project('shared', { ...UNIT, isolate: false }),
       project('isolated', UNIT),
-      project('slow', { ...UNIT, ...NATIVE }),
+      // Another mode gets another Vite server. A shared one would cache the decisions of `NATIVE`.
+      project('mocked', { ...TIMEOUTS, mode: 'mocked' }),
+      project('slow', UNIT),
       project('smoke', CLUSTER),
       project('integration', CLUSTERS),
       project('clients', CLUSTERS),

@@ -6,7 +6,7 @@ const ROOT = join(import.meta.dirname, '..');
 
 /** The projects that `npm test`, `npm run test:e2e` and `npm run test:clients` run. */
 export const SUITES = {
-  fast: ['pure', 'shared', 'isolated', 'smoke'],
+  fast: ['pure', 'shared', 'isolated', 'mocked', 'smoke'],
   e2e: ['slow', 'integration'],
   clients: ['clients'],
 } as const;
@@ -22,8 +22,8 @@ const INTEGRATION = ['test/{integration,images,package}/**/*.test.ts'];
 /** Tests with other projects' programs as clients. */
 const CLIENTS = ['test/clients/*.test.ts'];
 
-/** The integration tests that are part of `npm test`. */
-const SMOKE = ['test/integration/{quickstart,recovery/recover}.test.ts'];
+/** The integration test that is part of `npm test`. */
+const SMOKE = ['test/integration/quickstart.test.ts'];
 
 /** Tests of packages that start real servers, clusters or simulations, or take over 10 seconds. */
 export const SLOW: readonly string[] = [
@@ -40,9 +40,10 @@ export const SLOW: readonly string[] = [
   'packages/cli/test/{evidence/evidence-vectors,owners/volume-image}.test.ts',
   'packages/cli/test/owners/{cluster-file,signing-command,signing-command-vault}.test.ts',
   'packages/cli/test/owners/unreadable-shares.test.ts',
-  'packages/client/test/{approved-builds,connection/not-served,verify-again}.test.ts',
+  'packages/client/test/{approved-builds,connection/not-served}.test.ts',
+  'packages/client/test/{pruned-history,verify-again}.test.ts',
   'packages/coordinator/test/{ending,large-state,recovery/real-vault,seed-rotation}.test.ts',
-  'packages/coordinator/test/rotation-leader-dies.test.ts',
+  'packages/coordinator/test/{recovery/backup-upload,rotation-leader-dies}.test.ts',
   'packages/devcluster/test/**',
   'packages/floor-keeper/test/etcd.test.ts',
   'packages/initializer/test/{renewer/renew,renewer/reload,own-cluster,traefik}.test.ts',
@@ -52,7 +53,7 @@ export const SLOW: readonly string[] = [
   'packages/oci/test/real-registry.test.ts',
   'packages/kubernetes/test/policy/{agent-outcomes,hosts,recordings}.test.ts',
   'packages/raft-ts/test/pack.test.ts',
-  'packages/state-machine/test/deployers/**',
+  'packages/state-machine/test/{deployers/**,owners/set-manifest.test.ts}',
   'packages/tee-sim/test/{daemon,derived-keys,guests,pod,tdx-guests}.test.ts',
   'test/bench/test/**',
   'test/fuzz/fuzz.test.ts',
@@ -75,9 +76,11 @@ const SHARED = [
 /** These test helpers register hooks when imported, which happens once for each process. */
 const REGISTERS_HOOKS = /support\/(daemon|hierarchy|pod)\.ts'/;
 
-/** A file that mocks modules, fakes timers, changes globals or measures memory runs alone. */
+const MOCKS_MODULES = /\bvi\.(mock|doMock|resetModules)\b/;
+
+/** A file that fakes timers, changes globals or measures memory runs alone. */
 const CHANGES_GLOBALS = [
-  /\bvi\.(mock|doMock|spyOn|stub|useFakeTimers|setSystemTime|resetModules)/,
+  /\bvi\.(spyOn|stub|useFakeTimers|setSystemTime)/,
   /process\.(chdir|memoryUsage)|process\.env\S* = |\.prototype\.\w+ = /,
 ];
 
@@ -88,6 +91,7 @@ export function projectOf(file: string, source: string): Project {
   if (isIn(INTEGRATION)) return 'integration';
   if (isIn(CLIENTS)) return 'clients';
   if (isIn(SLOW)) return 'slow';
+  if (MOCKS_MODULES.test(source)) return 'mocked';
   if (CHANGES_GLOBALS.some((pattern) => pattern.test(source))) return 'isolated';
   if (isIn(PURE)) return 'pure';
   return isIn(SHARED) && !REGISTERS_HOOKS.test(source) ? 'shared' : 'isolated';

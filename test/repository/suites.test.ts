@@ -24,7 +24,7 @@ describe('suites', () => {
 
   it.each([
     ['expect(1).toBe(1);', 'shared'],
-    ["vi.mock('node:dns');", 'isolated'],
+    ["vi.mock('node:dns');", 'mocked'],
     ['process.memoryUsage();', 'isolated'],
     ['vi.useFakeTimers();', 'isolated'],
     ["process.env['HOME'] = '/';", 'isolated'],
