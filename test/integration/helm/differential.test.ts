@@ -17,6 +17,8 @@ const SEQUENCES: readonly (readonly [major: number, readonly Action[]])[] = [
 ];
 
 function needs(...majors: readonly number[]): ReturnType<typeof skipUnless> {
+  if (majors.includes(3) && process.env['WITAN_LONG_TESTS'] !== '1')
+    return skipUnless(false, 'set WITAN_LONG_TESTS=1');
   const missing = missingFor(...majors);
   return skipUnless(missing.length === 0, `this machine lacks ${missing.join(', ')}`);
 }
