@@ -35,7 +35,9 @@ export class ReleaseProblem extends Error {}
 
 const RESULTS = 'results.json';
 /** How the test runners and the chaos suite report a skip. */
-const SKIP = /\bSKIPPED\b|^- skipped |^(?:\d+ passed, \d+ failed, )?[1-9]\d* skipped\b/;
+const SKIP = /\bSKIPPED\b|^- skipped |^\d+ passed, \d+ failed, [1-9]\d* skipped\b/;
+/** The one skip that is only reported: no test machine can be required to be such a VM. */
+const NO_HARDWARE = '(this is not a confidential VM)';
 
 /** @throws ReleaseProblem if the working tree differs from its commit */
 export function commitOf(root: string): string {
@@ -65,7 +67,7 @@ export function describeSuite({ name }: Suite, attempts: readonly Attempt[]): st
   if (last === undefined) return `${name.padEnd(18)} not run`;
   const failed = own.filter(({ result }) => result === 'failed').map(({ log }) => log);
   const earlier = failed.length === 0 ? '' : `; failed earlier: ${failed.join(', ')}`;
-  const detail = last.result === 'passed' ? '' : `: ${last.detail} (${last.log})`;
+  const detail = last.detail === '' ? '' : `: ${last.detail} (${last.log})`;
   return `${name.padEnd(18)} ${last.result} in ${last.seconds} s${detail}${earlier}`;
 }
 
@@ -104,8 +106,9 @@ async function outcomeOf(
     if (exit !== 0) return { result: 'failed', detail: `exit status ${exit}` };
   }
   const lines = stripVTControlCharacters(await readFile(file, 'utf8')).split('\n');
-  const skip = lines.find((line) => SKIP.test(line));
-  return { result: skip === undefined ? 'passed' : 'skipped', detail: skip ?? '' };
+  const skips = lines.filter((line) => SKIP.test(line));
+  const skip = skips.find((line) => !line.endsWith(NO_HARDWARE));
+  return { result: skip === undefined ? 'passed' : 'skipped', detail: skip ?? skips.join('; ') };
 }
 
 /** Runs the suites that have not passed yet, one at a time. A failure does not stop the others. */

@@ -1,4 +1,5 @@
 /** Everything that a commit must pass before it is released, in the order in which it runs. */
+import { PLAYABLE } from '../../chaos/suite/src/suite.ts';
 import { SCENARIOS } from '../../test/kata/scenarios/index.ts';
 import type { Suite } from './run.ts';
 
@@ -20,18 +21,20 @@ function kata(mode: string): Suite {
   return suite(`kata-${mode}`, npm('test:kata', `--only=${names.join()}`));
 }
 
-function kubernetes(site: Site): Suite {
+function onCluster(site: Site, name: string, ...commands: Suite['commands']): Suite {
   // Without this option, the suite would test whatever images the nodes already have.
-  if (site['load-images'] === undefined) {
-    return { name: 'kubernetes', commands: [], missing: 'pass --load-images' };
-  }
-  const options = optionsOf(site, 'load-images', 'stop-node', 'start-node', 'release');
-  return suite(
-    'kubernetes',
-    npm('images'),
-    npm('test:kubernetes', ...options),
-    npm('test:pod-start'),
-  );
+  if (site['load-images'] === undefined) return { ...suite(name), missing: 'pass --load-images' };
+  return suite(name, npm('images'), ...commands);
+}
+
+/** Scenarios that drain or stop a node run on Kubernetes, and all others as processes. */
+function chaos(on: 'processes' | 'kubernetes', ...options: readonly string[]): readonly string[] {
+  const names = PLAYABLE.filter((one) => {
+    const needsNodes =
+      'needs' in one && (one.needs.includes('drain') || one.needs.includes('node'));
+    return needsNodes === (on === 'kubernetes');
+  }).map(({ name }) => name);
+  return npm('chaos', `--scenario=${names.join()}`, `--on=${on}`, ...options);
 }
 
 function optionsOf(site: Site, ...names: readonly (keyof Site)[]): readonly string[] {
@@ -41,6 +44,8 @@ function optionsOf(site: Site, ...names: readonly (keyof Site)[]): readonly stri
 /** @param artifacts the directory for the files to publish */
 export function suitesOf(site: Site, artifacts: string): readonly Suite[] {
   const inVm = site.wrapper === undefined ? [] : ['--initdb-outside'];
+  const nodes = optionsOf(site, 'load-images', 'stop-node', 'start-node');
+  const steps = npm('test:kubernetes', ...nodes, ...optionsOf(site, 'release'));
   return [
     suite('gates', npm('check'), npm('regorus')),
     suite('unit', long(npm('test'))),
@@ -59,7 +64,8 @@ export function suitesOf(site: Site, artifacts: string): readonly Suite[] {
     suite('volumes', npm('test:volumes', ...optionsOf(site, 'wrapper'), ...inVm)),
     suite('charts', npm('test:charts')),
     ...['native', 'real', 'vm'].map(kata),
-    kubernetes(site),
-    suite('chaos', npm('chaos')),
+    onCluster(site, 'kubernetes', steps, npm('test:pod-start')),
+    onCluster(site, 'chaos-kubernetes', chaos('kubernetes', '--minutes=10', ...nodes)),
+    suite('chaos', chaos('processes')),
   ];
 }

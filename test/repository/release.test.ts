@@ -12,9 +12,11 @@ import {
   type Candidate,
   type Suite,
 } from '../../scripts/release/run.ts';
+import { suitesOf } from '../../scripts/release/suites.ts';
 import { tree } from './fixture.ts';
 
 const COMMIT = 'git -c user.name=test -c user.email=test@example.com commit -qm x --allow-empty';
+const NO_HARDWARE = 'echo "SKIPPED 9 in a.test.ts: b (this is not a confidential VM)"';
 const shell = (name: string, ...scripts: readonly string[]): Suite => ({
   name,
   commands: scripts.map((script) => ['sh', '-c', script]),
@@ -35,7 +37,8 @@ describe('npm run release', () => {
   it.each([
     ['passed', 'echo 0 skipped; echo 3 passed, 0 failed, 0 skipped'],
     ['skipped', 'echo 3 passed, 0 failed, 10 skipped'],
-    ['skipped', 'echo 2 skipped'],
+    ['skipped', 'echo SKIPPED 2 in a.test.ts; echo 2 skipped'],
+    ['skipped', `${NO_HARDWARE}; echo SKIPPED 2 in a.test.ts`],
     ['skipped', 'echo "  node: SKIPPED: needs --stop-node" >&2'],
     ['skipped', String.raw`printf '\033[2m- skipped mesh: needs root\n'`],
     ['failed', 'echo 3 passed, 0 failed; exit 1'],
@@ -45,6 +48,20 @@ describe('npm run release', () => {
     const attempts = await run(checkout(), [suite]);
     expect(attempts).toMatchObject([{ result }]);
     expect(hasPassed(suite, attempts)).toBe(result === 'passed');
+  });
+
+  it('passes without confidential hardware, and names the tests that need it', async () => {
+    const suite = shell('unit', NO_HARDWARE, 'echo 9 skipped');
+    const line = describeSuite(suite, await run(checkout(), [suite]));
+    expect(line).toMatch(/passed.*SKIPPED 9.*not a confidential VM/);
+  });
+
+  it('runs each chaos scenario where it is not skipped', () => {
+    const suites = suitesOf({ 'load-images': 'load {}' }, 'out');
+    const commandOf = (name: string) => suites.find((one) => one.name === name)?.commands.join();
+    expect(commandOf('chaos')).toMatch(/--scenario=.*auto-unseal.*operators/);
+    expect(commandOf('chaos')).not.toMatch(/evictions|drains|nodes/);
+    expect(commandOf('chaos-kubernetes')).toMatch(/evictions,drains,nodes.*--on=kubernetes/);
   });
 
   it('repeats only what has not passed, and keeps showing an earlier failure', async () => {
