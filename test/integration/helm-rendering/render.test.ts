@@ -376,6 +376,19 @@ function keepingTests(chart: Chart): void {
   });
 }
 
+function saltTests(chart: Chart): void {
+  it('does not ignore a salted password whose previous value is unknown or unset', async () => {
+    const release = chart(SUPPLIED + secret({ password: 'print $p (randAlpha 9) | sha256sum' }));
+    await release.up();
+    await expectStop(release.up(SECOND, { isUnreadable: true }), CONFLICT);
+    await expectStop(release.up(SECOND), CONFLICT);
+    await release.up(SECOND, { isUnreadable: true, keepStored: 'db' });
+    expect(release.origin('db/password')).toBe('kept');
+    await release.up(SECOND, { isUnreadable: true, replace: 'db' });
+    expect(release.origin('db/password')).not.toBe('kept');
+  });
+}
+
 function certificateTests(chart: Chart): void {
   it('keeps a certificate with its key and its CA', async () => {
     const release = chart(TLS);
@@ -544,6 +557,7 @@ describe('rendering a chart', { ...needs, timeout: 300_000 }, () => {
   describe('held values', () => {
     originTests(chart);
     keepingTests(chart);
+    saltTests(chart);
   });
   describe('certificates', () => {
     certificateTests(chart);

@@ -139,6 +139,7 @@ function isChanged({ request }: Run, { path, value }: Input): boolean {
 /**
  * Stops if the user supplies a new secret, and a key keeps its stored value instead: because the
  * chart prefers what it looks up, renders the key only at installation, or hides it behind a salt.
+ * If the given keys cannot read the previous values, every secret may be new.
  *
  * @param kept the names of the keys that keep their stored values
  * @param applied the values that are in the keys which Helm applies
@@ -177,10 +178,7 @@ export async function refuseIgnored(
   }
   const placed = new Set([...flows.values()].flat());
   const lost = unused.find(
-    (one) =>
-      !placed.has(one) &&
-      valueAt(request.previousConfig, one.path) !== undefined &&
-      !documents.some(({ text }) => text.includes(String(one.value))),
+    (one) => !placed.has(one) && !documents.some(({ text }) => text.includes(String(one.value))),
   );
   const isOpaque = (part: string): boolean =>
     CIPHERTEXT.test(part) ||
@@ -188,5 +186,5 @@ export async function refuseIgnored(
     part.split(/\W/).some((word) => DIGEST.test(word));
   const salted = generated.find(({ name, random }) => names.has(name) && random.some(isOpaque));
   if (lost !== undefined && salted !== undefined)
-    throw conflict(salted.name, `it may be derived from ${lost.path.join('.')}, which has changed`);
+    throw conflict(salted.name, `it may be derived from a new value of ${lost.path.join('.')}`);
 }
