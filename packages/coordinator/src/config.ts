@@ -30,7 +30,7 @@ export interface CoordinatorConfig {
   /** File with the measured initdata. */
   readonly initdataFile: string;
   readonly logLevel: string;
-  /** The ID of a backup whose upload needs no signature. Owners' shares still decide. */
+  /** `ID[:TOKEN]` of a backup whose upload needs no signature. Owners' shares still decide. */
   readonly restoreBackup?: string;
   /**
    * Maximum time that shutdown waits for the cluster to have quorum without this replica, in ms.
@@ -118,8 +118,10 @@ export function parseConfig(
   const operators = values.operators ?? '';
   const keyBroker = values['key-broker'] ?? '';
   const restoreBackup = values['restore-backup']?.trim() ?? '';
-  if (!/^([0-9a-f]{64})?$/.test(restoreBackup))
-    throw usage('--restore-backup', '64 hex digits', `${restoreBackup.length} other characters`);
+  if (!/^([0-9a-f]{64}(:[0-9a-f]{32})?)?$/.test(restoreBackup)) {
+    const expected = 'an ID of 64 hex digits, optionally with a colon and a token of 32';
+    throw usage('--restore-backup', expected, `${restoreBackup.length} other characters`);
+  }
   return {
     slot,
     listen: readAddress('--listen', given('listen')),

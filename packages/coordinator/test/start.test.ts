@@ -188,6 +188,7 @@ describe('settings', () => {
     [{ WITAN_PEERS: 'witan-1=host:1' }, '--peer'],
     [{ WITAN_PEERS: 'witan-0=host:1,witan-0=host:2' }, '--peer'],
     [{ WITAN_LOG_LEVEL: 'loud' }, '--log-level'],
+    [{ WITAN_RESTORE_BACKUP: `${'a'.repeat(64)}:1234` }, '--restore-backup'],
     [{ WITAN_RESTORE_BACKUP: 'shop.backup' }, '--restore-backup'],
     [{ WITAN_DATA: '' }, '--data'],
   ])('are refused: %j', (change, option) => {

@@ -153,8 +153,11 @@ it('is not bound by a forged backup, with first owners (I12)', async () => {
 });
 
 it('is restored without a first owner’s key, if the host allows it', async () => {
-  await reinstall(true, 'alice', newestId());
-  expect((await witan('later', ...restoreAs('bob'), '--wait=0')).code).toBe(6);
+  const token = randomBytes(16).toString('hex');
+  await reinstall(true, 'alice', `${newestId()}:${token}`);
+  const first = [...restoreAs('bob'), '--wait=0', '--upload-token'];
+  expect((await witan('later', ...first, 'wrong')).stderr).toContain('the token in WITAN_RESTORE');
+  expect((await witan('later', ...first, token)).code).toBe(6);
   const { stdout, stderr } = await witan('later', ...restoreAs('carol'), '--json');
   expect(JSON.parse(stdout), stderr).toMatchObject({ epoch: 2, generation: 2 });
 });

@@ -28,6 +28,8 @@ export interface RestoreProof {
   readonly backupId: Uint8Array;
   /** Detached JWS over `restoreBytes`, for an installation that names its first owners. */
   readonly signatures?: readonly Uint8Array[];
+  /** Without a first owner's key: the token in the replicas' `WITAN_RESTORE_BACKUP`. */
+  readonly token?: string | undefined;
 }
 
 /**
@@ -81,6 +83,7 @@ export async function sendBackup(
   const proof = given && {
     backupId: given.backupId,
     signatures: [...(given.signatures ?? [])],
+    token: given.token ?? '',
   };
   const chunks = Array.from(
     { length: Math.ceil(file.byteLength / BACKUP_CHUNK_BYTES) },

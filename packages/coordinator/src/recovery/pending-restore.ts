@@ -3,6 +3,7 @@
  * Anybody can forge a backup and its shares, so with first owners, one of them or the host must
  * name the backup. Without them, an upload that has no proof waits here for its first share.
  */
+import { hash, timingSafeEqual } from 'node:crypto';
 import type { Sha256Hex } from '@witan/core';
 import { changesAfter } from '@witan/manifest';
 import {
@@ -19,25 +20,32 @@ import { checkShare, CollectedShares } from './collected-shares.ts';
 const POLL_INTERVAL_MS = 500;
 
 const idOf = ({ claim }: BackupLog): string => claim.held.incarnation;
+const digestOf = (text: string): Uint8Array => hash('sha256', text, 'buffer');
 
 export class PendingRestore {
   readonly #replica: Replica;
   readonly #hasFirstOwners: boolean;
   readonly #allowed: string | undefined;
+  readonly #token: string | undefined;
   #pending: BackupLog | undefined;
   /** The ID of the backup that the replica has. */
   #begun: string | undefined;
   #isWatching = false;
 
-  /** @param allowed the ID of a backup that the host names; it could supply any disk anyway */
+  /** @param allowed `ID[:TOKEN]` of a backup that the host names; it could supply any disk */
   constructor(replica: Replica, hasFirstOwners: boolean, allowed?: string) {
     this.#replica = replica;
     this.#hasFirstOwners = hasFirstOwners;
-    this.#allowed = allowed;
+    [this.#allowed, this.#token] = allowed?.split(':') ?? [];
   }
 
   get isWaiting(): boolean {
     return this.#current() !== undefined;
+  }
+
+  /** The ID cannot serve as the token: anybody may have downloaded the same backup. */
+  isToken(given: string): boolean {
+    return this.#token !== undefined && timingSafeEqual(digestOf(given), digestOf(this.#token));
   }
 
   hasBegun(id: string): boolean {

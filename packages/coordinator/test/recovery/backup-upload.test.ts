@@ -226,6 +226,21 @@ describe('an uploaded backup', () => {
     await expect(handle(requests())).resolves.toEqual({});
   });
 
+  it("has precedence with the host's token, even over a copy of the same file", async () => {
+    const file = selfSigned();
+    const { upload, handle, restored } = emptyReplica(0, { owners: [] }, `${idOf(file)}:right`);
+    const having = (token: string) => (start: Uint8Array) => ({ ...proofOf(start), token });
+    const codes = [(await upload(selfSigned(), 0, having('right'))).code];
+    async function* requests(): AsyncGenerator<object> {
+      yield { chunk: file, proof: having('right')(file) };
+      for (const prove of [undefined, having(''), having('wrong')])
+        codes.push((await upload(file.subarray(0, -1), 0, prove)).code);
+    }
+    await handle(requests());
+    expect(codes).toEqual(['BACKUP_NOT_SIGNED', 'BACKUP_BUSY', 'BACKUP_BUSY', 'BACKUP_NOT_SIGNED']);
+    expect(restored).toHaveLength(1);
+  });
+
   it('names the memory limit that it needs (I10)', async () => {
     await expect(stall(emptyReplica(3 * 2 ** 30).handle)).rejects.toMatchObject({
       code: 'BACKUP_NEEDS_MEMORY',

@@ -42,6 +42,7 @@ export interface VerifyBackupOptions {
 /** Options of `witan backup restore`. */
 export interface RestoreOptions extends RecoverOptions {
   readonly acceptLoss?: boolean;
+  readonly uploadToken?: string;
 }
 
 const PODS =
@@ -182,7 +183,7 @@ async function upload(
   // A new installation has a cluster ID of its own, and the state is encrypted.
   const client = await connect(context, options, coordinators, {});
   try {
-    await client.restoreBackup(file, { backupId, signatures });
+    await client.restoreBackup(file, { backupId, signatures, token: options.uploadToken });
     context.printer.note('Uploaded the backup to all replicas.\n');
   } finally {
     client.close();

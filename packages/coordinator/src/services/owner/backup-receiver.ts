@@ -1,4 +1,4 @@
-/** Receives one upload at a time (I10). A new one displaces it, unless only the old is proven. */
+/** Receives one upload at a time (I10). A new one displaces it, unless it has a lower rank. */
 import { toHex } from '@witan/core';
 import { readBackup, type Backup, type BackupHeader } from '@witan/manifest';
 import type { RestoreBackupRequest, RestoreProof } from '@witan/protocol';
@@ -15,6 +15,8 @@ const UPLOAD_CHECK_MS = 1_000;
 
 interface Transfer {
   readonly isProven: boolean;
+  /** 2 if it is proven, 1 with the host's token, and otherwise 0. */
+  readonly rank: number;
   /** All of its memory. */
   readonly parts: Uint8Array[];
   readonly upload: BackupUpload;
@@ -62,14 +64,17 @@ export class BackupReceiver {
   }
 
   #begin(proof: RestoreProof | undefined): Transfer {
-    const { firstOwners, crypto } = this.#context;
+    const { firstOwners, crypto, restore } = this.#context;
     const isProven = proof !== undefined && isValidProof(proof, firstOwners, crypto);
-    if (this.#current?.isProven === true && !isProven) throw busy();
+    const token = proof?.token ?? '';
+    if (token !== '' && !restore.isToken(token)) throw wrongToken();
+    const rank = isProven ? 2 : Number(token !== '');
+    if (rank < (this.#current?.rank ?? 0)) throw busy();
     this.#end(this.#current);
     const proven = isProven ? idIn(proof) : undefined;
     const parts: Uint8Array[] = [];
     const upload = new BackupUpload(parts, crypto, (header) => this.#admit(header, proven));
-    this.#current = { isProven, parts, upload };
+    this.#current = { isProven, rank, parts, upload };
     return this.#current;
   }
 
@@ -102,6 +107,11 @@ export class BackupReceiver {
 
 function idIn({ backupId }: RestoreProof): string {
   return toHex(backupId.subarray(0, 32));
+}
+
+function wrongToken(): PublicError {
+  const fields = { expected: 'the token in WITAN_RESTORE_BACKUP', found: 'another' };
+  return new PublicError('FAILED_PRECONDITION', 'BACKUP_NOT_SIGNED', 'wrong upload token', fields);
 }
 
 function busy(): PublicError {

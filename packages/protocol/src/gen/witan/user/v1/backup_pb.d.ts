@@ -141,6 +141,13 @@ export declare type RestoreProof = Message<"witan.user.v1.RestoreProof"> & {
    * @generated from field: repeated bytes signatures = 2;
    */
   signatures: Uint8Array[];
+
+  /**
+   * The token in WITAN_RESTORE_BACKUP. It gives precedence, but does not replace a signature.
+   *
+   * @generated from field: string token = 3;
+   */
+  token: string;
 };
 
 /**
