@@ -514,6 +514,28 @@ function copyTests(chart: Chart): void {
   });
 }
 
+function userListTests(chart: Chart): void {
+  it.each([
+    ['basicAuthUsers.job', 'bcrypt $p'],
+    ['basicAuthUsers.user', 'bcrypt $p'],
+    ['access.job', 'bcrypt $p'],
+    ['users.job', '$p'],
+    ['passwords.job', 'sha256sum $p'],
+  ])('stops for a copy of %s, which a list of users has as: %s', async (path, entry) => {
+    const web = `print "all:\\n  job: " (${entry})`;
+    const list = `{{ $p := .Values.${path} }}${secret({ web })}`;
+    const release = chart(list + settings({ header: 'print "job:" $p | b64enc' }));
+    await expectStop(release.up(`--set ${path}=correct-horse`), EXPOSED);
+  });
+
+  it('accepts a list of users whose names are public', async () => {
+    const web = 'print "all:\\n" (htpasswd .Values.users.name .Values.users.job)';
+    const release = chart(secret({ web }) + settings({ name: '.Values.users.name' }));
+    await release.up('--set users.name=administrator,users.job=correct-horse');
+    expect(release.settings()).toEqual({ name: 'administrator' });
+  });
+}
+
 const hasServer = ['helm', 'kubectl', 'kube-apiserver', 'etcd'].every(isInstalled);
 const needs = skipUnless(hasServer, 'helm, kubectl, kube-apiserver or etcd is not installed');
 
@@ -567,5 +589,6 @@ describe('rendering a chart', { ...needs, timeout: 300_000 }, () => {
   });
   describe('copies', () => {
     copyTests(chart);
+    userListTests(chart);
   });
 });

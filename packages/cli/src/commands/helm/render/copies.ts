@@ -5,7 +5,7 @@ import { credentialIn } from './certificates.ts';
 import { isAnnotation, visibleOf, type Generated } from './differences.ts';
 import { keysIn, ofKind, placeOf, type Field } from './documents.ts';
 import { DIGEST, SEARCHED_BYTES_MIN } from './encodings.ts';
-import type { Flows } from './inputs.ts';
+import { hashedIn, type Flows } from './inputs.ts';
 import { matches } from './local-api.ts';
 import { masked } from './masking.ts';
 import { isWhole } from './patterns.ts';
@@ -68,8 +68,9 @@ function suppliedSecrets(
     // Another value, such as the name of an image, can be equal to a weak password.
     const named = inputs.filter(({ path, text }) => isSensitive(path, text));
     const others = inputs.filter((one) => !named.some(({ text }) => text.includes(one.text)));
-    for (const one of [...named, ...others.filter((each) => isSecretIn(key, each))])
-      secrets.set(one, key.name);
+    const hashed = hashedIn(run, key.text, inputs);
+    const unnamed = others.filter((one) => hashed.includes(one) || isSecretIn(key, one));
+    for (const one of [...named, ...unnamed]) secrets.set(one, key.name);
   }
   return new Map([...secrets].filter(([, name]) => !run.request.isExposed(name)));
 }

@@ -6,7 +6,7 @@ import { DIGEST, formsOf, SEARCHED_BYTES_MIN, withDecoded } from './encodings.ts
 import { probe, suppliedIn, type Input } from './probes.ts';
 import type { Rendering } from './renderer.ts';
 import type { Run } from './run.ts';
-import { isCommon, isHarmless, isSensitive } from './secrecy.ts';
+import { isCommon, isHarmless, isKeyedByUser, isSensitive } from './secrecy.ts';
 import { conflict } from './stored.ts';
 
 /** By the name of the held key. */
@@ -22,8 +22,21 @@ const CIPHERTEXT = /^(?:[A-Za-z0-9+/]{4}){10,}[A-Za-z0-9+/=]{4}$/;
 /** The texts that may be the password of a salted hash, the most likely first. */
 export function likelyPasswords(inputs: readonly Input[]): readonly string[] {
   const sensitive = inputs.filter(({ path, text }) => isSensitive(path, text));
-  const others = inputs.filter(({ path, text }) => !isHarmless(path, text));
-  return [...sensitive, ...others].map(({ text }) => text);
+  return [...sensitive, ...inputs.filter(mayBePassword)].map(({ text }) => text);
+}
+
+function mayBePassword({ path, text }: Input): boolean {
+  return !isHarmless(path, text) || isKeyedByUser(path);
+}
+
+/** The values that the chart has hashed with bcrypt. They are passwords, whatever their names. */
+export function hashedIn(run: Run, text: string, inputs: readonly Input[]): readonly Input[] {
+  const passwords = new Set(
+    (text.match(BCRYPT) ?? [])
+      .filter((hash) => !inputs.some((one) => one.text.includes(hash)))
+      .map((hash) => run.passwordOf(hash, likelyPasswords(inputs))),
+  );
+  return inputs.filter((one) => passwords.has(one.text) && mayBePassword(one));
 }
 
 /** The values that can be seen in each key, in one of Helm's encodings. */
@@ -36,10 +49,7 @@ function visibleFlows(
   const forms = new Map(long.map((one) => [one, formsOf(one.text)]));
   const entries = keys.map(({ name, text }) => {
     const searched = withDecoded(text);
-    const hashes = (text.match(BCRYPT) ?? []).filter(
-      (hash) => !long.some((one) => one.text.includes(hash)),
-    );
-    const hashed = hashes.map((hash) => run.passwordOf(hash, likelyPasswords(inputs)));
+    const hashed = hashedIn(run, text, inputs).map((one) => one.text);
     const isIn = (one: Input): boolean =>
       one.text === text ||
       hashed.includes(one.text) ||

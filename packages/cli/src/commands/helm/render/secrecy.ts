@@ -28,6 +28,12 @@ function lastOf(path: Path): string {
   return wordsOf(path.findLast((key) => typeof key === 'string') ?? '');
 }
 
+/** Whether the key may be a user's name, as in `basicAuthUsers: { alice: PASSWORD }`. */
+export function isKeyedByUser(path: Path): boolean {
+  const parent = wordsOf(String(path.at(-2)));
+  return typeof path.at(-1) === 'string' && /\b(?:users|passwords|tokens)$/.test(parent);
+}
+
 /** Whether the name or the text shows that it is not a secret. @param path in a tree or a name */
 export function isHarmless(path: Path, text: string): boolean {
   if (CREDENTIAL.test(text)) return false;
@@ -39,7 +45,8 @@ export function isHarmless(path: Path, text: string): boolean {
 export function isSensitive(path: Path, text: string): boolean {
   if (CREDENTIAL.test(text)) return true;
   const isReference = REFERENCE.test(wordsOf(path.join('.')));
-  return SENSITIVE.test(lastOf(path)) && !isHarmless(path, text) && !isReference;
+  const isNamed = SENSITIVE.test(lastOf(path)) || isKeyedByUser(path);
+  return isNamed && !isHarmless(path, text) && !isReference;
 }
 
 /** Whether a value can occur by chance: it is short, or may be a word such as `postgres`. */
