@@ -1,11 +1,13 @@
 /** The parts of `witan connect` that need no cluster. */
+import { link } from 'node:fs/promises';
+import { createServer } from 'node:net';
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { exactDifferences } from '@witan/client';
 import { Fixture, makeHardware } from '@witan/client/testing';
 import { utf8 } from '@witan/core';
 import { meshExcerpt, readMesh } from '@witan/manifest';
 import { adviceOnOverlaps } from '../../src/applications/clashes.ts';
-import { parseListen } from '../../src/commands/connect/listener.ts';
+import { listen, parseListen } from '../../src/commands/connect/listener.ts';
 import { viaOf } from '../../src/commands/connect/via.ts';
 import { connectHints } from '../../src/commands/helm/connect-hints.ts';
 import type { CommandContext } from '../../src/context.ts';
@@ -153,6 +155,22 @@ it('listens only on this machine', () => {
   ]) {
     expect(() => parseListen(text), text).toThrow('invalid option');
   }
+});
+
+it('replaces the socket of a killed command, but no live socket and no file', async () => {
+  const desk = await Desk.open();
+  const [first, second] = [createServer(), createServer()];
+  onTestFinished(async () => {
+    for (const server of [first, second]) server.close();
+    await desk.close();
+  });
+  const path = desk.path('left');
+  await listen(first, { path: desk.path('own') });
+  await link(desk.path('own'), path);
+  for (const taken of [path, await desk.write('file', 'text')])
+    await expect(listen(second, { path: taken })).rejects.toMatchObject({ code: 'CLI_PORT_TAKEN' });
+  first.close();
+  expect(await listen(second, { path })).toBe(`unix:${path}`);
 });
 
 it('starts one forwarder pod for the Service, and another after an hour', async () => {
