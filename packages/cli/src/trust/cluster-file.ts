@@ -78,8 +78,17 @@ export async function pinCluster(
   const isFileNewer =
     stored === undefined || compareToFloor(file.floor, stored.floor).kind === 'ok';
   const newest = isFileNewer ? file : stored;
+  // After an upgrade, the first attempt refuses every replica, which is no cause for alarm.
+  let notes: string[] = [];
+  const printer = { ...context.printer, note: (text: string) => void notes.push(text) };
   const open = (builds: readonly ReferenceValues[], known: PinnedDeployment, into?: FloorStore) =>
-    connect(context, options, builds, expectationsOf(known), into ?? memoryFloorStore());
+    connect(
+      { ...context, printer },
+      options,
+      builds,
+      expectationsOf(known),
+      into ?? memoryFloorStore(),
+    );
   const pin = async (builds: readonly ReferenceValues[]): Promise<void> => {
     if (stored !== undefined) await (await open(builds, file)).getDeployment();
     const now = await (await open(builds, stored ?? file, store)).getDeployment();
@@ -90,10 +99,14 @@ export async function pinCluster(
     await pin(parsePinned(newest.manifest).coordinators);
   } catch (cause) {
     if (!(cause instanceof ClientError) || cause.code !== 'CLIENT_COORDINATOR_REFUSED') throw cause;
+    notes = [];
     const builds = await claimed();
     const approved = builds.length > 0 && (await approvedSince(await open(builds, newest), newest));
     if (!approved) throw new CliError('CLI_CLUSTER_FILE_OUTDATED', { cause });
     await pin(approved);
+    notes.push('The owners have replaced the Coordinators. Renew the file: witan context export\n');
+  } finally {
+    for (const text of notes) context.printer.note(text);
   }
 }
 

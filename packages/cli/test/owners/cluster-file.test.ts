@@ -42,11 +42,12 @@ it('follows only the owners to Coordinators that the file lacks', async () => {
     .toString()
     .replaceAll(/"\w{96}"/g, `"${'e'.repeat(96)}"`);
   const manifest = fixture.manifest();
+  const { context, notes } = surroundings({});
   const pinAfter = (signer: Owner, claimed = manifest.coordinators): Promise<void> => {
     cluster.append(manifest, [fixture.approve(cluster.clusterId, cluster.head, manifest, signer)]);
     const options = { endpoint: file.endpoints, configDir: desk.path('ci') };
     const stale = { ...file, manifest: Buffer.from(older) };
-    return pinCluster(surroundings({}).context, options, stale, () => Promise.resolve(claimed));
+    return pinCluster(context, options, stale, () => Promise.resolve(claimed));
   };
   await expect(pinAfter(fixture.alice, [])).rejects.toMatchObject({
     code: 'CLI_CLUSTER_FILE_OUTDATED',
@@ -55,5 +56,7 @@ it('follows only the owners to Coordinators that the file lacks', async () => {
     code: 'CLIENT_HISTORY_UNAPPROVED',
   });
   await pinAfter(fixture.alice);
+  expect(notes.join('')).not.toContain('failed attestation');
+  expect(notes.join('')).toContain('witan context export');
   expect(await desk.read(`ci/clusters/${cluster.clusterId}.json`)).toContain('"generation": 4');
 });
