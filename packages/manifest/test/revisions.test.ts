@@ -71,6 +71,19 @@ it('shows a changed entry as one line that names every new revision', () => {
   expect(diffManifests(one, withShop({ ...entry, accepted: [] }))).toEqual([]);
 });
 
+const ALIKE = `${A.slice(1)}b`;
+
+it.each([
+  [{ revisions: [A, B] }, 'in another order'],
+  [{ approved: [A] }, 'with other approvals'],
+  [{ current: ALIKE, revisions: [ALIKE, A] }, 'with other digests that begin alike'],
+])('says what changed if the summary of an entry stays the same (%#)', (change, text) => {
+  const old = { current: A, revisions: [B, A] };
+  expect(diffManifests(withShop(old), withShop({ ...old, ...change }))).toMatchObject([
+    { after: `current aaaaaaaa, 2 kept, ${text}` },
+  ]);
+});
+
 it('encodes a record as documented, and in no other way', () => {
   const secrets = [`${text('x')}01${u32(2)}${A}`, `${text('y')}00`];
   const bytesWith = (entries: readonly string[]): Uint8Array =>

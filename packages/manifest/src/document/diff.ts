@@ -54,12 +54,23 @@ function diffApplications(
     const now = after.get(name);
     if (now === undefined) changes.push({ kind: 'removed', ...one });
     else if (identity(old) !== identity(now))
-      changes.push({ kind: 'changed', ...one, after: summaryOf(now, old) });
+      changes.push({ kind: 'changed', ...one, after: changeOf(now, old) });
   }
   for (const [name, now] of after) {
     if (before.has(name)) continue;
     changes.push({ kind: 'added', path: keyPath('applications', name), after: summaryOf(now) });
   }
+}
+
+/** A rollback after a failed rollout changes nothing that a summary shows. */
+function changeOf(now: Entry, old: Entry): string {
+  const summary = summaryOf(now, old);
+  if (summary !== summaryOf(old, old)) return summary;
+  const digestsOf = ({ current, accepted = [], revisions }: Entry): string =>
+    identityOf([current, accepted, revisions.toSorted()]);
+  if (digestsOf(now) !== digestsOf(old)) return `${summary}, with other digests that begin alike`;
+  const isReordered = identityOf(now.revisions) !== identityOf(old.revisions);
+  return `${summary}, ${isReordered ? 'in another order' : 'with other approvals'}`;
 }
 
 /** Names every revision that `old` lacks, because a rollback could activate it later. */
