@@ -101,7 +101,7 @@ const USAGE_ERRORS = {
   CLI_PROTECTION_DROPPED:
     'the change would weaken the application, so nothing was changed; restore the protection, or pass the option that the message names',
   CLI_HELD_VALUE_EXPOSED:
-    'an object that the host reads has a copy of a held value, so nothing was changed; take the value from the Secret, or accept the copy with --expose-secret NAME',
+    'an object that the host reads has a copy of a held value, so nothing was changed; set the chart’s values so that only the Secret has it, for example with an existing Secret, or accept the copy with --expose-secret NAME',
   CLI_HELM_LOOKUP_UNTRUSTED:
     'the chart takes these fields from the cluster, where the host chooses them, so nothing was signed; set them in the values, or check them with --dry-run and pass --trust-lookup',
   CLI_HELM_MISSING: 'cannot start Helm; install Helm 3.13 or later, and put it on PATH',
@@ -308,9 +308,12 @@ export function wrongOption(fields: ErrorFields): CliError {
   return new CliError('CLI_USAGE', 'invalid option', { fields });
 }
 
-/** @param fields the option and its allowed values */
-export function missingOption(fields: ErrorFields): CliError {
-  return new CliError('CLI_USAGE', 'missing option', { fields });
+/**
+ * @param fields the option and its allowed values
+ * @param next for an option that only the cluster's state requires, which the help cannot explain
+ */
+export function missingOption(fields: ErrorFields, next: string = 'see --help'): CliError {
+  return new CliError('CLI_USAGE', `missing option; ${next}`, { fields });
 }
 
 /** An error that names the place in reference values. */

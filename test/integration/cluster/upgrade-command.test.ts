@@ -272,7 +272,7 @@ it('scales up as the owners approve, and keeps the pods and all other settings',
   expect(await change(1, 'upgrade', '--forget-peers')).toContain('finish witan upgrade');
   // Either command finishes a change that the other one began.
   const finished = await change(0, 'upgrade', ...both());
-  expect(finished).toMatch(/^Verified[^]*^Next: witan rotate seed prepare/m);
+  expect(finished).toMatch(/^Verified[^]*^Next: witan upgrade --forget-peers, .*rotate seed/m);
   expect(finished.match(/auto-unseal fails on \S+/g)).toEqual(['auto-unseal fails on witan-2']);
   expect(finished).toMatch(/still trusts the retired[^]*witan upgrade --forget-peers/);
   expect(finished).not.toContain('has another mount');

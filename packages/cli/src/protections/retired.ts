@@ -13,7 +13,8 @@ const ADVICE =
 const ROTATE =
   'WARNING: this update retires Coordinators that use --auto-unseal. The host can still start ' +
   'them on their old disks, where they decrypt the seed. Once the update is active, run witan ' +
-  'rotate seed prepare, finish the rotation, and generate the pods again with --refuse-retired. ' +
+  'upgrade --forget-peers if witan doctor asks for it. Then run witan rotate seed prepare, ' +
+  'finish the rotation, and generate the pods again with --refuse-retired. ' +
   'To exclude broken firmware or platform settings, first upgrade with --no-auto-unseal.';
 
 /** @returns advice for the signer, or nothing */

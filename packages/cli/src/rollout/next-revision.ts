@@ -65,7 +65,8 @@ export async function withInherited<Options extends RevisionOptions>(
   const before = current?.options ?? [];
   if (before.includes('--config') && options.config === undefined) {
     const expected = 'the configuration file, as for the previous revision';
-    throw missingOption({ option: '--config', expected, found: 'nothing' });
+    const next = 'pass --config FILE again, because a revision does not keep that file';
+    throw missingOption({ option: '--config', expected, found: 'nothing' }, next);
   }
   const valuesOf = (flag: string, list = before): readonly string[] =>
     list.filter((one) => one.startsWith(flag)).map((one) => one.slice(flag.length));
@@ -97,7 +98,8 @@ function refuseUndoneReaders(current: Revision, all: readonly Revision[]): void 
   if (kept === '' || undone.every((one) => readersOfLogs(one) === kept)) return;
   const expected = 'the new readers, --no-encrypt-logs, or --encrypt-logs to keep the old ones';
   const found = 'a change of readers that was rolled back';
-  throw missingOption({ option: '--log-reader', expected, found });
+  const next = 'pass --log-reader FILE for each reader, or one of the other two options';
+  throw missingOption({ option: '--log-reader', expected, found }, next);
 }
 
 /** The options as a revision records them. */

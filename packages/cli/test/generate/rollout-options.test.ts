@@ -247,7 +247,7 @@ describe('claims (I16)', () => {
       expect(await encryptClaims(sources, settings, unexpected)).toEqual({
         sources,
         encrypted: [],
-        warnings: [expect.stringContaining(`On real hardware ${text}`)],
+        warnings: [expect.stringContaining(`needs no annotation. On real hardware ${text}`)],
       });
     },
   );

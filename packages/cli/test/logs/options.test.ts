@@ -99,6 +99,19 @@ it('asks again after Helm has undone a change of readers (I15)', async () => {
   expect(recordedOptions(await next({ encryptLogs: false }))).toEqual([]);
 });
 
+it.each([
+  ['--config', /^pass --config/],
+  ['--encrypt-logs', /^pass --log-reader/],
+])('says what to pass if %s cannot be inherited', async (option, step) => {
+  const all = [
+    { digest: 'a', options: [option] },
+    { base: 'a', options: [] },
+  ] as unknown as readonly Revision[];
+  await expect(
+    withInherited({} as RevisionOptions, { all, current: all[0], unfinished: undefined }),
+  ).rejects.toHaveProperty('nextStep', expect.stringMatching(step));
+});
+
 it.each(['finished', 'failed'])('keeps a reader out after a %s removal (I15)', async (state) => {
   const before = await fixture.forRollout(WEB, { logReader: [bob] });
   const now = await fixture.forRollout(WEB, { encryptLogs: true });

@@ -161,7 +161,9 @@ function announce(
 ): readonly string[] {
   const volume = `volume ${clip(name)}`;
   const start = `${pod.object.kind} ${pod.namespace}/${pod.name}: ${volume}`;
-  const simulated = `${start} is an ordinary volume in simulation. On real hardware`;
+  const simulated =
+    `${start} is an ordinary volume in simulation, where it keeps its data and needs no ` +
+    'annotation. On real hardware';
   if (obstacle === undefined) {
     const needs = 'a storage class with volumeMode Block, and the Pod Security level privileged';
     return [`${isSimulated ? `${simulated} it` : start} will be encrypted, which needs ${needs}`];

@@ -71,7 +71,8 @@ async function applySchedule(
   const isNew = (await steps.get(installed.namespace, [`cronjob/${name}`])).length === 0;
   if (claim !== undefined && isNew && options.reuseClaim !== true) {
     const expected = `your consent to delete all but the newest ${BACKUPS_KEPT} backups on it`;
-    throw missingOption({ option: '--reuse-claim', expected, found: `the claim ${name}` });
+    const next = 'copy the backups that you need from the claim, and pass --reuse-claim';
+    throw missingOption({ option: '--reuse-claim', expected, found: `the claim ${name}` }, next);
   }
   const { storageClassName, resources } = fieldsOf(fieldsOf(claim)['spec']);
   const { storage } = fieldsOf(fieldsOf(resources)['requests']);

@@ -5,7 +5,7 @@
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { pause, type MembersAnswer } from '@witan/client';
+import { pause, type MembersAnswer, type ReplicaStatus } from '@witan/client';
 import { clip, CodedError, printable } from '@witan/core';
 import { usesProcessorKey } from '@witan/keys';
 import { objectsOf, readSources } from '@witan/kubernetes';
@@ -47,6 +47,7 @@ import { readReferenceValues } from '../../reference-values/reference-values-fil
 import { fetchValues, publishValues } from '../../workspace/published.ts';
 import { clusterOptionsIn, openWorkspace, type Workspace } from '../../workspace/workspace.ts';
 import { requireHealthy, slotsDown, workloadsAtRisk } from './checks.ts';
+import { joiningProblems } from '../../checks/joining.ts';
 import { isLimited, moveLeadership } from './forget-peers.ts';
 import {
   blocked,
@@ -100,9 +101,6 @@ interface Step {
 
 const POLL_INTERVAL_MS = 250;
 const LEADER_CHECK_MS = 10_000;
-const ROTATE_NEXT =
-  'The old Coordinators can decrypt the seed on their disks until you rotate it.\n' +
-  'Next: witan rotate seed prepare\n';
 
 /** @throws CliError CLI_UPGRADE_WAITING, CLI_UPGRADE_BLOCKED, and those of the steps */
 export async function upgrade(
@@ -160,21 +158,35 @@ export async function upgrade(
   }
   await forgetReplaced(options.referenceValues);
   const path = await finish(job, workspace, directories);
-  await warnOfFailingKeys(job);
+  const statuses = await statusesOf(job);
+  warnOfFailingKeys(job, statuses);
   const after = withoutReplaced(withTarget(manifest, target), target);
   const text =
     `${replicas} Coordinators run ${image}.\n` +
     `The active manifest is in ${path}. Use it for the next witan generate --keep.\n` +
-    (retiresProcessorKey(manifest, after, documents) ? ROTATE_NEXT : '');
+    (retiresProcessorKey(manifest, after, documents) ? rotationAdvice(statuses) : '');
   printer.result<'Upgrade' | 'Scale'>({ ...result, manifest: path }, text);
 }
 
+async function statusesOf({ owners }: Job): Promise<readonly ReplicaStatus[]> {
+  const answers = await owners.withCluster(({ client }) => client.getStatus());
+  return answers.flatMap((one) => (one.kind === 'ok' ? one.status : []));
+}
+
+/** `--forget-peers` retires a build too, so a rotation before it would have to be repeated. */
+function rotationAdvice(statuses: readonly ReplicaStatus[]): string {
+  const first = joiningProblems(statuses).length > 0 ? 'witan upgrade --forget-peers, then ' : '';
+  return (
+    'The old Coordinators can decrypt the seed on their disks until you rotate it.\n' +
+    `Next: ${first}witan rotate seed prepare\n`
+  );
+}
+
 /** A replica serves without its processor's key, so the rollout does not show that it has none. */
-async function warnOfFailingKeys({ steps, owners, target }: Job): Promise<void> {
+function warnOfFailingKeys({ steps, target }: Job, statuses: readonly ReplicaStatus[]): void {
   if (!usesProcessorKey(target.settings.sealing)) return;
-  for (const answer of await owners.withCluster(({ client }) => client.getStatus())) {
-    if (answer.kind !== 'ok' || answer.status.sealing?.failure === undefined) continue;
-    const { slot, sealing } = answer.status;
+  for (const { slot, sealing } of statuses) {
+    if (sealing?.failure === undefined) continue;
     steps.noteOnce(`Warning: auto-unseal fails on ${slot} with ${sealing.failure}; see its log.`);
   }
 }
@@ -292,11 +304,9 @@ async function checkBefore(
     );
   }
   if (live.release !== undefined && options.helm === undefined) {
-    throw missingOption({
-      option: '--helm',
-      expected: `the chart directory of the release ${live.release}`,
-      found: 'nothing',
-    });
+    const expected = `the chart directory of the release ${live.release}`;
+    const next = 'pass --helm DIR, because Helm manages these Coordinators';
+    throw missingOption({ option: '--helm', expected, found: 'nothing' }, next);
   }
   requireHealthy(members, slots);
   if (!appliesItself(options)) return;
