@@ -2,13 +2,13 @@
  * The import table as a gate: which package may import which, and which npm packages it may use.
  * Reads every import of every source, testing and test file from its syntax tree and judges it by
  * scripts/import-table.json. Layers give the direction, `imports` the exact list, `npm` a reason
- * for every outside package. No folder of a package is in a circle with others (circles.ts).
+ * for every outside package. The rules for folders inside a package are in folders.ts.
  * Tests may also use development packages, and the `testing` entry of whatever they may import.
  */
 import { posix } from 'node:path';
 import { isBuiltin } from 'node:module';
 import { lineCounter, sourceTrees, walk, SyntaxKind, type Node, type SourceFile } from './ast.ts';
-import { circleFindings, type InnerImport } from './circles.ts';
+import { circleFindings, commandFindings, type InnerImport } from './folders.ts';
 import { listPackages, placeOf, readJson } from './files.ts';
 import { toolRoot, type Finding, type GateReport } from './gate.ts';
 
@@ -79,6 +79,7 @@ export function checkImports(root: string): GateReport {
   for (const [name, folder] of packages) {
     findings.push(...circleFindings(`${folder}/src`, inner.get(name) ?? []));
   }
+  findings.push(...commandFindings(inner.get('cli') ?? []));
   return { checkedCount: importCount, checkedUnit: 'imports', findings };
 }
 

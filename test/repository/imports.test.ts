@@ -128,4 +128,44 @@ describe('the import gate', () => {
       'commands -> run.ts -> commands',
     );
   });
+
+  it('finds a circle between sibling folders at any depth', () => {
+    const sources = {
+      'packages/core/package.json': '{}',
+      'packages/core/src/a/b/all.ts': "import './one/deep/x.ts';\n",
+      'packages/core/src/a/b/one/deep/x.ts': "import '../../two/x.ts';\n",
+      'packages/core/src/a/b/two/x.ts': "import '../three/x.ts';\nimport '../all.ts';\n",
+      'packages/core/src/c/two/x.ts': "import '../one/x.ts';\n",
+    };
+    expect(checkImports(tree(sources)).findings).toEqual([]);
+    const back = { 'packages/core/src/a/b/three/x.ts': "await import('../one/y.ts');\n" };
+    expect(rendered(checkImports(tree({ ...sources, ...back })))).toEqual([
+      'packages/core/src/a/b/one/deep/x.ts:1 folders import each other in a circle: ' +
+        'one -> two -> three -> one',
+    ]);
+  });
+
+  it('refuses a command folder as a library', () => {
+    const allowed = {
+      'commands/index.ts': "import './log/command.ts';",
+      'commands/log/deep/x.ts': "import '../command.ts';\nimport '../../flags.ts';",
+      'program.ts': "import './commands/log/command.ts';",
+    };
+    const refused = {
+      'commands/flags.ts': "export * from './log/command.ts';",
+      'commands/logs/lazy.ts': "await import('../log/deep/x.ts');",
+      'commands/logs/type.ts': "import type { X } from '../log/command.ts';",
+      'files.ts': "import './commands/log/command.ts';",
+      'rollout/flags.ts': "import '../commands/flags.ts';",
+      'rollout/wait.ts': "import '../commands/log/command.ts';",
+    };
+    const sources = Object.entries({ ...allowed, ...refused }).map(
+      ([file, text]) => [`packages/cli/src/${file}`, text] as const,
+    );
+    const root = tree({ 'packages/cli/package.json': '{}', ...Object.fromEntries(sources) });
+    const found = rendered(checkImports(root)).map(
+      (line) => /src\/(.*):1 .* not a library/.exec(line)?.[1] ?? line,
+    );
+    expect(found.toSorted()).toEqual(Object.keys(refused));
+  });
 });

@@ -2,7 +2,7 @@
 import { CodedError, fromHex, type Crypto, type Slices } from '@witan/core';
 import { ManifestError } from '@witan/manifest';
 import type { ParseManifest, ProposedAction, ValidatedManifest } from '@witan/manifest';
-import type { DecideContext, Effect } from './state/commands/command-type.ts';
+import type { DecideContext, Effect } from './state/command-type.ts';
 import { decodeCommand, requestDigest, typeOf, type Command } from './state/commands/commands.ts';
 import { StateMachineError } from './errors.ts';
 import { refused } from './state/refusals.ts';

@@ -29,7 +29,7 @@ import {
 } from '@witan/manifest';
 import { AUDIT_ARCHIVE } from './state/tables/audit-archive.ts';
 import { AuditLog, type AuditLogView } from './state/tables/audit-log.ts';
-import type { MutableState } from './state/commands/command-type.ts';
+import type { MutableState } from './state/command-type.ts';
 import { STATE_VERSION } from './state/commands/commands.ts';
 import { decideCommand, readAhead, type Decision, type ReadCommand } from './decide.ts';
 import {

@@ -9,7 +9,7 @@ import {
 import { nodeCrypto as crypto } from '@witan/manifest/testing';
 import { findContent, findValue } from '../src/index.ts';
 import { Sections } from '../src/encoding/sections.ts';
-import type { DecideContext, MutableState } from '../src/state/commands/command-type.ts';
+import type { DecideContext, MutableState } from '../src/state/command-type.ts';
 import { refused, type Refused } from '../src/state/refusals.ts';
 import { CurrentSecrets } from '../src/state/revisions/secrets.ts';
 import { planRevisions } from '../src/state/revisions/update.ts';

@@ -9,7 +9,7 @@ import { contentsOf, type HeldKeys } from '../policy/contents.ts';
 import { attempt } from '../report.ts';
 import type { Source } from '../yaml/source.ts';
 import { heldIn, secretsIn } from './secrets.ts';
-import { secretVariables, variablesToFill } from '../inject/credentials/secret-uses.ts';
+import { secretVariables, variablesToFill } from '../inject/secret-uses.ts';
 
 /** The images of the containers that need the launcher, and have no command of their own. */
 export function imagesForLauncher(

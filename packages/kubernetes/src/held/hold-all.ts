@@ -8,7 +8,7 @@ import { attempt } from '../report.ts';
 import { withChanges } from '../yaml/source-changes.ts';
 import type { Source } from '../yaml/source.ts';
 import { heldIn, NODE_TYPES, secretsIn, type FoundSecret } from './secrets.ts';
-import { heldInPod } from '../inject/credentials/secret-uses.ts';
+import { heldInPod } from '../inject/secret-uses.ts';
 
 /** The fields in which objects for a proxy outside the pods name its certificate. */
 const CERTIFICATE_FIELDS: Readonly<Record<string, readonly string[]>> = {

@@ -1,7 +1,7 @@
 /** Finds pods that are not confidential but use a held key, for which Kubernetes has no value. */
 import { fromEach, namedObjects } from '../objects/named.ts';
 import { KubernetesError } from '../errors.ts';
-import { heldInPod } from '../inject/credentials/secret-uses.ts';
+import { heldInPod } from '../inject/secret-uses.ts';
 import type { RelatedObjects } from '../inject/injector.ts';
 import { RUNTIME_CLASS_PREFIX } from '../objects/custom-kinds.ts';
 import { mapIn, templatesOf, textIn } from '../objects/pods.ts';

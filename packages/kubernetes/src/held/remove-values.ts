@@ -9,7 +9,7 @@ import type { YamlPath } from '../yaml/edit.ts';
 import type { Source } from '../yaml/source.ts';
 import { isDigest } from './leftovers.ts';
 import { heldIn, refuseUnmarked, secretsIn, type FoundSecret } from './secrets.ts';
-import { heldInPod, type FindHeld } from '../inject/credentials/secret-uses.ts';
+import { heldInPod, type FindHeld } from '../inject/secret-uses.ts';
 
 /** kubectl copies the whole object into this annotation. */
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';

@@ -6,7 +6,7 @@ import { isObject, textList } from '@witan/core';
 import { heldName, isHeldName } from '@witan/manifest';
 import { KubernetesError } from '../errors.ts';
 import { asText, field, invalid, keyPath, type Fields, type Located } from '../fields.ts';
-import type { FindHeld } from '../inject/credentials/secret-uses.ts';
+import type { FindHeld } from '../inject/secret-uses.ts';
 import { annotationKeys } from '../inject/index.ts';
 import { HELD_ANNOTATION } from '../objects/names.ts';
 import { objectsOf, type KubernetesObject } from '../objects/objects.ts';

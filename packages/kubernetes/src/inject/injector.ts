@@ -10,7 +10,7 @@ import type { ConfidentialPod } from '../objects/pods.ts';
 import type { FindContents, HeldKeys } from '../policy/contents.ts';
 import type { FindPort } from '../service-links.ts';
 import type { NamesOf } from '../services.ts';
-import type { FindHeld } from './credentials/secret-uses.ts';
+import type { FindHeld } from './secret-uses.ts';
 import type { VolumeSettings } from './volumes/encrypted-volumes.ts';
 import type { HostVolume, PinnedContents, PinnedModes } from './volumes/pinned-contents.ts';
 import type { OwnProgram } from '../policy/own-images.ts';

@@ -16,7 +16,7 @@ import { entrypointOf } from '@witan/oci';
 import { annotation, readParts, type Annotation } from '../annotations.ts';
 import { asText, invalid, optionalList, requiredField } from '../fields.ts';
 import type { Fields, Located } from '../fields.ts';
-import { variablesToFill } from './credentials/secret-uses.ts';
+import { variablesToFill } from './secret-uses.ts';
 import { launcherWords, parseLaunch, withoutLauncher } from '../launcher/command.ts';
 import { hasPlaceholder } from '../launcher/placeholders.ts';
 import { mapIn } from '../objects/pods.ts';

@@ -4,9 +4,9 @@
  * result; this file defines the failures.
  */
 import { badValue, field, type CanonicalWriter, type Codec, type Generation } from '@witan/core';
-import type { ResultType } from './commands/command-type.ts';
+import type { ResultType } from './command-type.ts';
 import { COMMAND_TYPES, type Success } from './commands/commands.ts';
-import { ISSUED_IDENTITY, type IssuedIdentity } from './commands/issue-certificate.ts';
+import { ISSUED_IDENTITY, type IssuedIdentity } from './tables/issued-record.ts';
 import * as limits from '../limits.ts';
 import { PREPARATION_CODES, type Conflict, type RefusalCode, type Refused } from './refusals.ts';
 

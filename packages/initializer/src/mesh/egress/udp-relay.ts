@@ -5,7 +5,7 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { familyOf, virtualNumber, type Family } from '../addresses.ts';
-import { ignore } from '../proxy/channel.ts';
+import { ignore } from '../ignore.ts';
 
 /** The real addresses behind a virtual one; none if the datagram cannot be delivered. */
 export type UdpRoute = (address: string, port: number) => Promise<readonly string[]>;

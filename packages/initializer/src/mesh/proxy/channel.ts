@@ -9,6 +9,7 @@ import type { Duplex } from 'node:stream';
 import type { Account } from '@witan/transport';
 import { costOf } from '../../shared/buffers.ts';
 import { flushOnClose, keepAlive, resetOnClose, wasReset } from './socket-options.ts';
+import { ignore } from '../ignore.ts';
 
 /** Receives what a channel reads. */
 export interface Reader {
@@ -32,9 +33,6 @@ export interface Channel {
 
 /** Without an error, Node would close a stream or session with NO_ERROR. */
 export const ABORTED: Error = new Error('the connection was aborted');
-
-/** For `error` events. A `close` event always follows. */
-export function ignore(): void {}
 
 /**
  * Passes data to the reader directly, and keeps what arrives before there is one. Channels replace

@@ -8,7 +8,7 @@ import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import type { MeshProbe } from '@witan/manifest';
 import { familyOf, KUBELET_CALLER, ownAddresses } from '../addresses.ts';
-import { ignore } from './channel.ts';
+import { ignore } from '../ignore.ts';
 import type { DialApplication } from './dial.ts';
 
 // An import would also load Node's fetch implementation.

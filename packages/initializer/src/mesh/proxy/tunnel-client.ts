@@ -2,7 +2,8 @@
 import { connect as connectHttp2, type ClientHttp2Session } from 'node:http2';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import type { Peer } from '@witan/keys';
-import { ignore, StreamChannel } from './channel.ts';
+import { StreamChannel } from './channel.ts';
+import { ignore } from '../ignore.ts';
 import type { Endpoint } from './socket-options.ts';
 import type { ProxyContext } from './state.ts';
 import {

@@ -8,7 +8,8 @@ import {
 import type { TLSSocket } from 'node:tls';
 import type { Peer } from '@witan/keys';
 import { chooseEvicted } from '@witan/transport';
-import { ABORTED, ignore, SocketChannel, StreamChannel } from './channel.ts';
+import { ABORTED, SocketChannel, StreamChannel } from './channel.ts';
+import { ignore } from '../ignore.ts';
 import type { DialApplication } from './dial.ts';
 import type { ProxyContext } from './state.ts';
 import type { Denial, Edge } from './telemetry.ts';

@@ -9,7 +9,8 @@ import type { Http2Session, IncomingHttpHeaders, SessionOptions } from 'node:htt
 import type { TLSSocket } from 'node:tls';
 import { readChain, type Chain, type Peer, type Verdict } from '@witan/keys';
 import { countUnread } from '../../shared/buffers.ts';
-import { ABORTED, ignore } from './channel.ts';
+import { ABORTED } from './channel.ts';
+import { ignore } from '../ignore.ts';
 import type { ProxyContext } from './state.ts';
 
 /** The ALPN protocol name. */

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { isFinal } from '../../objects/placeholders.ts';
 import { KubernetesError, clip } from '../../errors.ts';
 import { asFields, optionalList } from '../../fields.ts';
-import { secretVariables, variablesToFill, type SecretVariable } from './secret-uses.ts';
+import { secretVariables, variablesToFill, type SecretVariable } from '../secret-uses.ts';
 import { keysIn, placeholderOf } from '../../launcher/placeholders.ts';
 import {
   VARIABLES_PATH,

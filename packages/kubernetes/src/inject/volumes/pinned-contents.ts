@@ -20,7 +20,7 @@ import {
   type Located,
 } from '../../fields.ts';
 import { KubernetesError } from '../../errors.ts';
-import { heldInVolume, type FindHeld } from '../credentials/secret-uses.ts';
+import { heldInVolume, type FindHeld } from '../secret-uses.ts';
 import { copyModes } from './file-modes.ts';
 import { addVolume, type Injector, type PodDraft } from '../injector.ts';
 import type { Volume } from '../../objects/api-types.ts';

@@ -8,7 +8,7 @@
  */
 import { posix } from 'node:path';
 import { asFields, field, optionalList, type Fields, type Located } from '../../fields.ts';
-import { heldInVolume } from '../credentials/secret-uses.ts';
+import { heldInVolume } from '../secret-uses.ts';
 import { addMounts, addVolume, type PodDraft } from '../injector.ts';
 import { addMeasuredVolume } from './pinned-contents.ts';
 import { initializerUser } from '../users.ts';

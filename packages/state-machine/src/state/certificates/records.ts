@@ -4,7 +4,7 @@
  * record can stand for all the certificates of a key, and they can still be revoked (I17).
  */
 import { workloadSerial } from '@witan/manifest';
-import type { MutableState } from '../commands/command-type.ts';
+import type { MutableState } from '../command-type.ts';
 import type { IssuedIdentity } from '../results.ts';
 import type { PodInstance } from '../tables/volume-table.ts';
 import type { StateView } from '../view.ts';

@@ -6,7 +6,7 @@ import {
   narrowedWorkloads,
   type ValidatedManifest,
 } from '@witan/manifest';
-import type { MutableState } from '../commands/command-type.ts';
+import type { MutableState } from '../command-type.ts';
 import type { NewGeneration } from '../tables/ledger.ts';
 import type { StateView } from '../view.ts';
 import { newMeshCa } from './mesh-cas.ts';

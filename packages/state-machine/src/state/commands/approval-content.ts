@@ -19,7 +19,7 @@ import type { ProposalTable } from '../tables/proposals.ts';
 import { refused, conflictOf, type Refused, type Conflict } from '../refusals.ts';
 import type { StateView } from '../view.ts';
 import { secretsOwnedBy } from '../deployers/records.ts';
-import type { DecideContext } from './command-type.ts';
+import type { DecideContext } from '../command-type.ts';
 
 /** Returns the bytes that owners sign to approve an action on this state. */
 export function contentOf(

@@ -33,7 +33,7 @@ import {
   rulesFor,
 } from './approval-content.ts';
 import { CHANGE_SECRETS } from './change-secrets.ts';
-import type { CommandType, DecideContext, Effect } from './command-type.ts';
+import type { CommandType, DecideContext, Effect } from '../command-type.ts';
 import * as limits from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { liveApprovals, manifestSizeOf, sizeOf, type Proposal } from '../tables/proposals.ts';
@@ -49,7 +49,7 @@ import { CHANGE_VOLUME } from './change-volume.ts';
 import type { ApprovedCommandType, ApprovedRequest } from './approved-command.ts';
 import type { Command, Success } from './commands.ts';
 import { metered } from '../deployers/rate.ts';
-import { hasOwner } from '../deployers/release.ts';
+import { hasOwner } from './deployer-release.ts';
 import { checkContent, contentKnownTo } from '../deployers/records.ts';
 import { refuseShare } from '../deployers/shares.ts';
 

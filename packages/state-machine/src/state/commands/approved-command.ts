@@ -19,7 +19,7 @@ import {
   refuseStale,
   rulesFor,
 } from './approval-content.ts';
-import type { DecideContext, Effect, KeyedCommandType } from './command-type.ts';
+import type { DecideContext, Effect, KeyedCommandType } from '../command-type.ts';
 import { metered } from '../deployers/rate.ts';
 
 /** The fields that every request with all its approvals has. */

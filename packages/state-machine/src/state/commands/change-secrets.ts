@@ -4,21 +4,17 @@
  */
 import { field, type Crypto } from '@witan/core';
 import {
-  IMPORTED_BYTES_MAX,
-  IMPORTED_BYTES_PER_WORKLOAD_MAX,
-  IMPORTED_NAMES_MAX,
+  deployerOf,
   IMPORTED_VALUE_BYTES_MAX,
   SECRET_SALT_BYTES,
   secretChangeSummary,
   secretCommitment,
   SECRETS_CHANGE,
   SECRETS_PER_CHANGE_MAX,
-  deployerOf,
   type LeafEvent,
   type SecretChange,
   type SecretContent,
   type SecretsAction,
-  type Workload,
 } from '@witan/manifest';
 import { approvedBy } from '../log-leaves.ts';
 import { refused, type Refused } from '../refusals.ts';
@@ -29,7 +25,7 @@ import {
   mayStartAtOne,
   nextSecretVersion,
 } from '../tables/deleted-secrets.ts';
-import { sizeOf, type SecretRecord, type SecretsView } from '../tables/secret-table.ts';
+import type { SecretRecord } from '../tables/secret-table.ts';
 import type { StateView } from '../view.ts';
 import {
   approvedCommand,
@@ -37,6 +33,7 @@ import {
   type ApprovedCommandType,
 } from './approved-command.ts';
 import { refuseSecretsShare } from '../deployers/shares.ts';
+import { refuseFull, refuseLargeWorkload } from '../revisions/secret-limits.ts';
 
 export type ChangeSecretsCommand = ApprovedCommand<'change-secrets', SecretsAction>;
 
@@ -152,43 +149,4 @@ function refuseContent(
         secretCommitment(change.secrets, content, crypto) === change.commitment;
   if (isApproved) return undefined;
   return refused('SECRET_VALUE_DIFFERS', 'values', 'the approved values and salt', 'others');
-}
-
-/** Refuses records that do not fit into the table. @param freed records that are dropped */
-export function refuseFull(
-  table: SecretsView,
-  records: readonly SecretRecord[],
-  freed: number,
-): Refused | undefined {
-  let [size, bytes] = [table.size - freed, table.bytes];
-  for (const record of records) {
-    if (table.get(record.name).version === 0) size += 1;
-    bytes += sizeOf(record) - sizeOf(table.get(record.name));
-  }
-  if (size > IMPORTED_NAMES_MAX) {
-    return refused('SECRETS_FULL', 'names', `at most ${IMPORTED_NAMES_MAX} names`, size);
-  }
-  if (bytes <= IMPORTED_BYTES_MAX) return undefined;
-  return refused('SECRETS_FULL', 'values', `at most ${IMPORTED_BYTES_MAX} bytes in total`, 'more');
-}
-
-/**
- * A pod receives all its secrets in one message. New values and new manifests must both respect it.
- *
- * @param changed records that are about to replace those in the table
- */
-export function refuseLargeWorkload(
-  table: Pick<SecretsView, 'get'>,
-  workloads: Iterable<Workload>,
-  changed: readonly SecretRecord[] = [],
-): Refused | undefined {
-  const next = new Map(changed.map((record) => [record.name, record]));
-  for (const { name: workload, importedSecrets } of workloads) {
-    const sizes = importedSecrets.map((name) => sizeOf(next.get(name) ?? table.get(name)));
-    if (sizes.reduce((sum, size) => sum + size, 0) <= IMPORTED_BYTES_PER_WORKLOAD_MAX) continue;
-    const path = `workloads.${workload}.importedSecrets`;
-    const expected = `at most ${IMPORTED_BYTES_PER_WORKLOAD_MAX} bytes in total`;
-    return refused('SECRETS_OF_WORKLOAD_TOO_LARGE', path, expected, 'more');
-  }
-  return undefined;
 }

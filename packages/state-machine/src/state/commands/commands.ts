@@ -20,7 +20,7 @@ import {
   type ApproveCommand,
 } from './approve.ts';
 import { decodeWith } from '../../encoding/codec.ts';
-import type { CommandType, KeyedCommandType, VersionedFields } from './command-type.ts';
+import type { CommandType, KeyedCommandType, VersionedFields } from '../command-type.ts';
 import {
   ISSUE_CERTIFICATE,
   type IssueCertificateCommand,

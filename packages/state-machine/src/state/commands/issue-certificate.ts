@@ -1,15 +1,7 @@
 /** The `issue-certificate` command: records a certificate before the workload receives it. */
-import {
-  badValue,
-  field,
-  type Codec,
-  type Generation,
-  type Sha256Hex,
-  type SlotName,
-  type UnixMillis,
-} from '@witan/core';
+import { badValue, field, type UnixMillis } from '@witan/core';
 import { versionsOf, type LeafEvent } from '@witan/manifest';
-import type { KeyedCommandType } from './command-type.ts';
+import type { KeyedCommandType } from '../command-type.ts';
 import * as limits from '../../limits.ts';
 import { secretsOfPod } from '../revisions/secrets.ts';
 import type { StateView } from '../view.ts';
@@ -18,23 +10,12 @@ import { refuseInstance } from './use-volume.ts';
 import { REQUEST_KEY, type RequestKey } from '../../encoding/request-key.ts';
 import { addRecord, derivedSerial, expendableRecords } from '../certificates/records.ts';
 import { CERTIFICATES } from '../certificates/table.ts';
-
-/** A certificate that the cluster agreed to issue. */
-export interface IssuedIdentity {
-  /** 32 hex digits; see `workloadSerial`. */
-  readonly serial: string;
-  readonly workload: string;
-  readonly spkiSha256: Sha256Hex;
-  readonly evidenceSha256: Sha256Hex;
-  /** The manifest that the evidence was appraised against. */
-  readonly generation: Generation;
-  readonly notBeforeMs: UnixMillis;
-  readonly notAfterMs: UnixMillis;
-  /** The slot of the replica that appraised the evidence. */
-  readonly servedBy: SlotName;
-  /** Log index of the command. */
-  readonly index: number;
-}
+import {
+  ISSUED_IDENTITY,
+  serialNumber,
+  workloadName,
+  type IssuedIdentity,
+} from '../tables/issued-record.ts';
 
 export interface IssueCertificateCommand extends Omit<IssuedIdentity, 'index'> {
   readonly kind: 'issue-certificate';
@@ -56,21 +37,6 @@ export interface Issued {
   readonly kind: 'issued';
   readonly record: IssuedIdentity;
 }
-
-const serialNumber = field.hex(limits.SERIAL_BYTES);
-const workloadName = field.text(limits.WORKLOAD_NAME_BYTES_MAX);
-
-export const ISSUED_IDENTITY: Codec<IssuedIdentity> = field.struct<IssuedIdentity>({
-  serial: serialNumber,
-  workload: workloadName,
-  spkiSha256: field.digest,
-  evidenceSha256: field.digest,
-  generation: field.generationNumber,
-  notBeforeMs: field.time,
-  notAfterMs: field.time,
-  servedBy: field.slot,
-  index: field.u64,
-});
 
 export const ISSUE_CERTIFICATE: KeyedCommandType<IssueCertificateCommand, Issued> = {
   tag: 2,

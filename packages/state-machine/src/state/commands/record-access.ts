@@ -16,7 +16,7 @@ import type { Section, Sections } from '../../encoding/sections.ts';
 import { LOGGED_ACCESSES_MAX } from '../../limits.ts';
 import { refused } from '../refusals.ts';
 import { addAttempts, ATTEMPT, ATTEMPTS, type Attempt } from '../revisions/attempts.ts';
-import type { CommandType, Effect } from './command-type.ts';
+import type { CommandType, Effect } from '../command-type.ts';
 import { metered } from '../deployers/rate.ts';
 
 export interface RecordAccessCommand {

@@ -10,7 +10,7 @@ import {
   type RotationAction,
   type RotationStep,
 } from '@witan/manifest';
-import type { IssuedIdentity } from './issue-certificate.ts';
+import type { IssuedIdentity } from '../tables/issued-record.ts';
 import * as limits from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { refused, type Refused } from '../refusals.ts';

@@ -5,7 +5,7 @@
  */
 import { field } from '@witan/core';
 import { seedCommitment } from '@witan/manifest';
-import type { CommandType } from './command-type.ts';
+import type { CommandType } from '../command-type.ts';
 import { refused } from '../refusals.ts';
 import { CANDIDATE, type SeedCandidate } from '../tables/seeds.ts';
 

@@ -35,8 +35,9 @@ import {
   refuseStale,
   rulesFor,
 } from './approval-content.ts';
-import { refuseLargeWorkload, refuseSecretChange } from './change-secrets.ts';
-import type { DecideContext, Effect, MutableState } from './command-type.ts';
+import { refuseSecretChange } from './change-secrets.ts';
+import { refuseLargeWorkload } from '../revisions/secret-limits.ts';
+import type { DecideContext, Effect, MutableState } from '../command-type.ts';
 import type { BootstrapKeys, NewGeneration } from '../tables/ledger.ts';
 import { CERTIFICATE_BYTES_MAX, PUBLIC_KEY_BYTES_MAX, PRUNING_SINCE } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
@@ -56,7 +57,7 @@ import { unprunedOf } from '../tables/milestones.ts';
 import { OWNER_UPDATES, ownerUpdatesAfter } from '../tables/owner-updates.ts';
 import { REMOVALS } from '../tables/removal-table.ts';
 import { DEPLOYER_RATES, metered } from '../deployers/rate.ts';
-import { outlives, refuseRelease } from '../deployers/release.ts';
+import { outlives, refuseRelease } from './deployer-release.ts';
 import { SCOPES, scopesAfter } from '../tables/scopes.ts';
 
 /** The first manifest builds on `NO_TRANSITION`. */

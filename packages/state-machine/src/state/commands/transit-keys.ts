@@ -4,7 +4,7 @@
  * Vault that it unseals may have been stopped for any length of time.
  */
 import { field, Secret, type Sha256Hex, type UnixMillis } from '@witan/core';
-import type { CommandType, MutableState } from './command-type.ts';
+import type { CommandType, MutableState } from '../command-type.ts';
 import { refused } from '../refusals.ts';
 import type { Section } from '../../encoding/sections.ts';
 import type { StateView } from '../view.ts';

@@ -11,7 +11,7 @@ import {
 } from '@witan/manifest';
 import type { Section } from '../../encoding/sections.ts';
 import type { StateView } from '../view.ts';
-import type { CommandType } from './command-type.ts';
+import type { CommandType } from '../command-type.ts';
 
 export interface UseProcessorKeyCommand {
   readonly kind: 'use-processor-key';

@@ -15,7 +15,7 @@ import {
   type UnixMillis,
 } from '@witan/core';
 import { hasOrdinal, volumeNameText, type LeafEvent, type VolumeName } from '@witan/manifest';
-import type { CommandType, MutableState } from './command-type.ts';
+import type { CommandType, MutableState } from '../command-type.ts';
 import { VOLUME_RECORDS_MAX } from '../../limits.ts';
 import { refused, type Refused } from '../refusals.ts';
 import { CERTIFICATES } from '../certificates/table.ts';

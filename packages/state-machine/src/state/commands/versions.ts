@@ -12,7 +12,7 @@ import {
   type CanonicalWriter,
   type IncarnationId,
 } from '@witan/core';
-import type { CommandType } from './command-type.ts';
+import type { CommandType } from '../command-type.ts';
 import { MEMBERS_MAX } from '../../limits.ts';
 import { forgetVolumes } from '../tables/erased-volumes.ts';
 import { refused } from '../refusals.ts';

@@ -12,7 +12,7 @@ import {
   type Approval,
   type OwnerRole,
 } from '@witan/manifest';
-import type { CommandType } from './command-type.ts';
+import type { CommandType } from '../command-type.ts';
 import { WITHDRAWALS_PER_OWNER_MAX } from '../../limits.ts';
 import { refused } from '../refusals.ts';
 

@@ -3,9 +3,10 @@ import { field, type UnixMillis } from '@witan/core';
 import { DEPLOYED_APPLICATIONS_MAX, type Deployer, type LeafEvent } from '@witan/manifest';
 import type { Section } from '../../encoding/sections.ts';
 import { DEPLOYER_BURST, DEPLOYER_INTERVAL_MS } from '../../limits.ts';
-import type { Effect } from '../commands/command-type.ts';
+import type { Effect } from '../command-type.ts';
 import { refused, type Refused } from '../refusals.ts';
 import type { StateView } from '../view.ts';
+import { BY_DEPLOY_KEY } from '../tables/audit-log.ts';
 
 /** A token bucket. */
 interface Rate {
@@ -21,9 +22,6 @@ export const DEPLOYER_RATES: Section<readonly Rate[]> = {
     field.struct<Rate>({ application: field.text(63), fullAtMs: field.u64 }),
   ),
 };
-
-/** Starts the action of a deployer's approval in the audit log. */
-export const BY_DEPLOY_KEY: string = 'deploy key: ';
 const ACTION_CHARS_MAX = 100;
 
 /** Every accepted command of a deployer passes through here. That of owners stays as it is. */

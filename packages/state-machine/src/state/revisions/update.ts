@@ -15,8 +15,8 @@ import {
   type ValidatedManifest,
 } from '@witan/manifest';
 import { DELETED_KEPT_MAX, REVISIONS_BYTES_MAX, REVISIONS_RESERVE_BYTES } from '../../limits.ts';
-import { refuseFull, refuseLargeWorkload } from '../commands/change-secrets.ts';
-import type { DecideContext, MutableState } from '../commands/command-type.ts';
+import { refuseFull, refuseLargeWorkload } from './secret-limits.ts';
+import type { DecideContext, MutableState } from '../command-type.ts';
 import { refused, type Refused } from '../refusals.ts';
 import { recordOf, REVISIONS, storedSize } from '../tables/revision-table.ts';
 import type { Definition, Item, RevisionsView } from '../tables/revision-table.ts';

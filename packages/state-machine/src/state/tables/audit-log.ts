@@ -32,7 +32,9 @@ import {
 import { PRUNING_SINCE } from '../../limits.ts';
 import { AuditArchive } from './audit-archive.ts';
 import { LeafWindow, PAGE } from './leaf-window.ts';
-import { BY_DEPLOY_KEY } from '../deployers/rate.ts';
+
+/** Starts the action of a deployer's approval in the audit log. */
+export const BY_DEPLOY_KEY: string = 'deploy key: ';
 
 /** Read access to the log. Proofs throw ManifestError MERKLE_OUT_OF_RANGE or MERKLE_PRUNED. */
 export interface AuditLogView {

@@ -3,7 +3,7 @@ import { field, unixMillis, type Sha256Hex } from '@witan/core';
 import type { ValidatedManifest } from '@witan/manifest';
 import type { Section } from '../../encoding/sections.ts';
 import { PRUNING_SINCE } from '../../limits.ts';
-import type { MutableState } from '../commands/command-type.ts';
+import type { MutableState } from '../command-type.ts';
 import { GRANTS } from './read-grants.ts';
 import type { StateView } from '../view.ts';
 import { REVISIONS, type RevisionsView } from './revision-table.ts';

@@ -6,7 +6,7 @@ import { field } from '@witan/core';
 import { hasOrdinal, type VolumeName } from '@witan/manifest';
 import type { Section } from '../../encoding/sections.ts';
 import * as limits from '../../limits.ts';
-import type { MutableState } from '../commands/command-type.ts';
+import type { MutableState } from '../command-type.ts';
 import type { StateView } from '../view.ts';
 import { lossEpochOf } from './salts.ts';
 import { countersBefore } from './volume-record.ts';

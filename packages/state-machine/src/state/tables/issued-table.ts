@@ -16,7 +16,7 @@ import {
   type Slices,
 } from '@witan/core';
 import { ExpiryQueue } from './expiry-queue.ts';
-import { ISSUED_IDENTITY } from '../commands/issue-certificate.ts';
+import { ISSUED_IDENTITY } from './issued-record.ts';
 import * as limits from '../../limits.ts';
 import { writeIssued, type IssuedIdentity } from '../results.ts';
 

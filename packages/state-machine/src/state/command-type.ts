@@ -7,13 +7,13 @@ import type {
   ProposedAction,
   RotationStep,
 } from '@witan/manifest';
-import type { UnrenewedCertificates } from '../tables/unrenewed-certificates.ts';
-import type { Parts } from '../parts.ts';
-import type { Failure } from '../results.ts';
-import type { AnySection } from '../../encoding/sections.ts';
-import type { ApplyResult, StateView } from '../view.ts';
-import type { SecretTable } from '../tables/secret-table.ts';
-import type { VolumeTable } from '../tables/volume-table.ts';
+import type { UnrenewedCertificates } from './tables/unrenewed-certificates.ts';
+import type { Parts } from './parts.ts';
+import type { Failure } from './results.ts';
+import type { AnySection } from '../encoding/sections.ts';
+import type { ApplyResult, StateView } from './view.ts';
+import type { SecretTable } from './tables/secret-table.ts';
+import type { VolumeTable } from './tables/volume-table.ts';
 
 /** The definition of one kind of command. Tags and encodings never change after a release. */
 export interface CommandType<Command, Result> {

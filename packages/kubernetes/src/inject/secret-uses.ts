@@ -1,9 +1,9 @@
 /** Finds where a pod uses Secrets: in volumes and in environment variables. */
-import { asFields, optionalList, type Fields, type Located } from '../../fields.ts';
-import { hasPlaceholder, keysIn } from '../../launcher/placeholders.ts';
-import { mapIn, textIn } from '../../objects/pods.ts';
-import type { FindContents } from '../../policy/contents.ts';
-import { expandStatic } from '../../policy/container/expansion.ts';
+import { asFields, optionalList, type Fields, type Located } from '../fields.ts';
+import { hasPlaceholder, keysIn } from '../launcher/placeholders.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
+import type { FindContents } from '../policy/contents.ts';
+import { expandStatic } from '../policy/container/expansion.ts';
 
 /** An environment variable whose value comes from a Secret. */
 export interface SecretVariable {

@@ -1,19 +1,14 @@
 /** The checks of a deployer's manifest that need the state, and the proposals that outlive it. */
 import type { Crypto, UnixMillis } from '@witan/core';
 import { deployerOf, scopeOf, withdrawnWorkloads, type Attached } from '@witan/manifest';
-import {
-  claimedContent,
-  isPortable,
-  proposalId,
-  type Signed,
-} from '../commands/approval-content.ts';
-import type { DecideContext } from '../commands/command-type.ts';
+import { claimedContent, isPortable, proposalId, type Signed } from './approval-content.ts';
+import type { DecideContext } from '../command-type.ts';
 import { refused, type Refused } from '../refusals.ts';
 import type { RevisionsUpdate } from '../revisions/update.ts';
 import { liveApprovals, type Proposal } from '../tables/proposals.ts';
 import type { StateView } from '../view.ts';
-import { checkContent, checkSecrets, contentKnownTo } from './records.ts';
-import { refuseShares } from './shares.ts';
+import { checkContent, checkSecrets, contentKnownTo } from '../deployers/records.ts';
+import { refuseShares } from '../deployers/shares.ts';
 
 /** Whether the approvals of a proposal stay valid when an application changes. */
 export function outlives(
