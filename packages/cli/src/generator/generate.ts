@@ -1,4 +1,4 @@
-/** `witan generate`: from a deployment to a manifest, initdata and a changed deployment. */
+/** Turns a deployment into a manifest, initdata and confidential pods. */
 import { dirname, join } from 'node:path';
 import { isAddress } from '@witan/client';
 import { fromHex, utf8 } from '@witan/core';
@@ -47,7 +47,7 @@ import {
   keyBrokerWarnings,
   type KeyBrokerOptions,
 } from '../reference-values/key-broker.ts';
-import { streamOf, writeOutputs, type Outputs } from './outputs.ts';
+import { writeOutputs, type Outputs } from './outputs.ts';
 import { adapt, type AdaptOptions } from './adapt.ts';
 import { partOf, type Part } from '../applications/parts.ts';
 import { machineToJson, withMachines, type SizedWorkload } from './machines.ts';
@@ -58,7 +58,7 @@ import { describePolicies, describeResult, type Written } from './report/report.
 import { reviewGenerated, writeOtherInitdata } from './report/review.ts';
 import { shortWarnings } from './report/short-warnings.ts';
 import type { Documents } from '../protections/documents.ts';
-import { showReview, withReview } from '../protections/review.ts';
+import { missingNote, reviewText, reviewToJson, type Review } from '../protections/review.ts';
 import { REFERENCE_VALUES, SIMULATED_KEYS } from '../workspace/file-names.ts';
 import { writeBase, type ManifestBase } from '../manifests/manifest-base.ts';
 import { formatManifest } from '../manifests/manifest-text.ts';
@@ -72,7 +72,7 @@ import {
   type ReferenceValuesFile,
 } from '../reference-values/reference-values-file.ts';
 import type { ContainerRuntime } from '@witan/kubernetes/settings';
-import { SIMULATED_WARNING, type Output } from '../output/printer.ts';
+import { SIMULATED_WARNING, type Output, type Printer, type Result } from '../output/printer.ts';
 import { chooseReaders, type LogOptions } from '../protections/log-readers.ts';
 import { Problems } from '../problems.ts';
 import { storedReferenceValues } from '../workspace/stored.ts';
@@ -149,6 +149,13 @@ export interface GenerateResult {
   readonly held: readonly SecretKey[];
   /** Whether the pods need the Secret of a simulated TEE. */
   readonly simulated: boolean;
+  readonly report: GenerateReport;
+}
+
+/** What `witan generate` prints, with the messages before and after its result. */
+export interface GenerateReport extends Result<'Generate'> {
+  readonly before: string;
+  readonly after: string;
 }
 
 /** Every manifest names its version. */
@@ -185,9 +192,6 @@ export async function generate(
   if (options.out === undefined) await refuseForeignManifest(manifestPath);
   const made = { ...deployment, manifest: merged, path: written.manifest, valuesPath, values };
   const { review, documents } = await reviewGenerated(made, options, former?.text);
-  const shown = isPrinted ? withResultAsNote(context) : context;
-  // With JSON output, the list appears only in the result.
-  const show = context.printer.format === 'json' ? withReview : showReview;
   const warnings = [
     ...prepared.warnings,
     ...formerPrograms(merged, values, options),
@@ -215,14 +219,11 @@ export async function generate(
   }
   const printed = context.printer.isVerbose ? warnings : shortWarnings(warnings, review);
   for (const line of printed) context.printer.note(`${line}\n`);
-  if (options.check === true) {
+  if (options.check === true)
     await checkOutputs(outputs, { path: written.manifest, bytes: utf8(manifest) });
-    const result = { ok: true, manifest: written.manifest, deployments: paths, warnings };
-    shown.printer.result<'Generate'>(result, `The files in ${out} are up to date.\n`);
-  } else if (options.dryRun === true) await reportDryRun(show(shown, review), written, checked);
-  else report(show(shown, review), { ...prepared, values, ownership, written, out, warnings });
-  if (isPrinted) context.printer.raw(streamOf(deployment.files.map(({ text }) => text)));
-  const result = { ...written, out, merged, files: deployment.files, workloads };
+  const outcome = { ...prepared, values, ownership, written, out, warnings, review, checked };
+  const report = await reportOf(context.printer, options, outcome);
+  const result = { ...written, out, merged, files: deployment.files, workloads, report };
   const own = { part: partOf(checked, options.application), source: checked, base, documents };
   return { ...result, ...own, ...prepared.decisions, simulated: values.simulated !== undefined };
 }
@@ -266,12 +267,6 @@ async function outputDirectory(
   if (printer.format === 'text') return manifestDir ?? (await defaultOutput(['-']));
   const expected = 'text, because --out - prints the deployment';
   throw wrongOption({ option: '--output', expected, found: printer.format });
-}
-
-/** Keeps standard output free for the deployment. */
-function withResultAsNote(context: CommandContext): CommandContext {
-  const { printer } = context;
-  return { ...context, printer: { ...printer, result: (_value, text) => printer.note(text) } };
 }
 
 /** What `generate` has read from its options. */
@@ -391,14 +386,40 @@ interface Outcome {
   readonly written: Written;
   readonly out: string;
   readonly warnings: readonly string[];
+  readonly review: Review;
+  readonly checked: ValidatedManifest;
 }
 
-function report({ printer }: CommandContext, outcome: Outcome): void {
+async function reportOf(
+  printer: Printer,
+  options: GenerateOptions,
+  outcome: Outcome,
+): Promise<GenerateReport> {
+  const { written, out, warnings, review } = outcome;
+  if (options.check === true) {
+    const { manifest, deployments } = written;
+    const text = `The files in ${out} are up to date.\n`;
+    return { value: { ok: true, manifest, deployments, warnings }, text, before: '', after: '' };
+  }
+  const isDryRun = options.dryRun === true;
+  const { value, text } = isDryRun
+    ? await reportDryRun(written, outcome.checked)
+    : reportWritten(printer, outcome);
+  const policies =
+    isDryRun || isSimulated(outcome.values) ? '' : describePolicies(outcome.workloads);
+  return {
+    value: { ...value, protections: reviewToJson(review) },
+    text,
+    before: reviewText(printer, review) + policies,
+    after: missingNote(review),
+  };
+}
+
+function reportWritten(printer: Printer, outcome: Outcome): Result<'Generate'> {
   const { deployment, workloads, values, ownership, written, out, warnings } = outcome;
   const simulated = isSimulated(values);
-  if (printer.format !== 'json' && !simulated) printer.note(describePolicies(workloads));
-  printer.result<'Generate'>(
-    {
+  return {
+    value: {
       ok: true,
       simulated,
       manifest: written.manifest,
@@ -410,9 +431,10 @@ function report({ printer }: CommandContext, outcome: Outcome): void {
       outside: deployment.outside,
       warnings,
     },
-    `${simulated ? SIMULATED_WARNING : ''}` +
+    text:
+      `${simulated ? SIMULATED_WARNING : ''}` +
       describeResult(written, workloads, ownership, printer.isVerbose),
-  );
+  };
 }
 
 function workloadToJson(

@@ -182,3 +182,9 @@ export function table(rows: readonly (readonly string[])[]): string {
   );
   return `${lines.join('\n')}\n`;
 }
+
+/** A result in both forms. */
+export interface Result<Kind extends keyof Output> {
+  readonly value: Output[Kind];
+  readonly text: string;
+}

@@ -1,8 +1,8 @@
-/** `witan owner create`: a key pair for an owner, who approves changes or holds a share. */
+/** Creates a key pair for an owner, who approves changes or holds a share. */
 import { join } from 'node:path';
 import { clusterId, concatBytes, slotName, utf8 } from '@witan/core';
 import { generateOwnerKeyPair, type OwnerKeyType } from '@witan/keys';
-import type { CommandContext } from '../context.ts';
+import type { Output } from '../output/printer.ts';
 import { wrongOption } from '../errors.ts';
 import { refuseExisting, writeOutput } from '../files.ts';
 import { clusterLine } from './cluster-line.ts';
@@ -17,10 +17,7 @@ export interface OwnerCreateOptions {
 const TYPES: readonly OwnerKeyType[] = ['p256', 'p384', 'rsa3072', 'rsa4096', 'ed25519'];
 
 /** @throws IdError, CliError CLI_USAGE, CLI_FILE_EXISTS, CLI_FILE_NOT_WRITTEN */
-export async function ownerCreate(
-  context: CommandContext,
-  options: OwnerCreateOptions,
-): Promise<void> {
+export async function createOwnerKey(options: OwnerCreateOptions): Promise<Output['OwnerCreate']> {
   // Owner names follow the rule of slot names: DNS labels.
   const name = slotName(options.name);
   const type = TYPES.find((known) => known === options.type);
@@ -36,18 +33,6 @@ export async function ownerCreate(
   const content = concatBytes(pair.privateKeyPem.expose(), utf8(line));
   await writeOutput({ path: keyFile, content, mode: 0o600 });
   await writeOutput({ path: publicFile, content: pair.publicKeyPem });
-  const use = type === 'ed25519' ? 'approves changes' : 'approves changes and decrypts a share';
-  context.printer.result<'OwnerCreate'>(
-    {
-      ok: true,
-      name,
-      type,
-      fingerprint: pair.fingerprint,
-      privateKey: keyFile,
-      publicKey: publicFile,
-    },
-    `Owner ${name}, key ${pair.fingerprint}\n` +
-      `  private key  ${keyFile}  (keep it: it ${use})\n` +
-      `  public key   ${publicFile}  (goes into the manifest)\n`,
-  );
+  const { fingerprint } = pair;
+  return { ok: true, name, type, fingerprint, privateKey: keyFile, publicKey: publicFile };
 }

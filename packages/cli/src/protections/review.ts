@@ -212,18 +212,21 @@ export function showReview(context: CommandContext, review: Review): CommandCont
   return withReview(context, review);
 }
 
+/** The warning that follows a result. Empty if no protection is missing. */
+export function missingNote(review: Review): string {
+  const { length } = missingIn(review);
+  return length === 0 ? '' : `Missing protections: ${length}; see the list above.\n`;
+}
+
 /** As `showReview`, without printing. */
 export function withReview(context: CommandContext, review: Review): CommandContext {
   const { printer } = context;
-  const { length } = missingIn(review);
   const result: typeof printer.result = <Kind extends keyof Output>(
     value: Output[Kind],
     text: string,
   ) => {
     printer.result<Kind>({ ...value, protections: reviewToJson(review) }, text);
-    if (length > 0 && printer.format !== 'json') {
-      printer.note(`Missing protections: ${length}; see the list above.\n`);
-    }
+    if (printer.format !== 'json') printer.note(missingNote(review));
   };
   return { ...context, printer: { ...printer, result } };
 }

@@ -3,8 +3,7 @@ import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClientError, type SettledDeployment } from '@witan/client';
 import { trusted, withVerified } from '../trust/trust.ts';
-import { ownerCreate } from '../owner-keys/create.ts';
-import type { CommandContext } from '../context.ts';
+import { createOwnerKey } from '../owner-keys/create.ts';
 import { CliError } from '../errors.ts';
 import { readManifest } from '../manifests/manifest-file.ts';
 import { exists, readText, writeOutput } from '../files.ts';
@@ -12,7 +11,6 @@ import { readReferenceValues } from '../reference-values/reference-values-file.t
 import { meetCluster, withClusterOf } from '../workspace/first-contact.ts';
 import { syncInitdata } from '../workspace/initdata.ts';
 import type { Workspace, WorkspaceOptions } from '../workspace/workspace.ts';
-import { withoutResult } from './results.ts';
 import type { Steps } from '../kubernetes/steps.ts';
 import { openSigners } from '../owner-keys/signer.ts';
 import { activeFile, type Owners, type Session } from './session.ts';
@@ -54,7 +52,7 @@ export async function openSession(
 ): Promise<Session> {
   const { directory, stored, installed } = workspace;
   const version = await kubernetesVersion(steps);
-  const owners = await ownersOf(steps.context, workspace, options, scratch ?? directory);
+  const owners = await ownersOf(workspace, options, scratch ?? directory);
   const base = { steps, workspace, version, ...owners, showsLogs: options.showLogs === true };
   const last = activeFile(directory);
   const known = options.keep ?? ((await exists(last)) ? last : undefined);
@@ -133,7 +131,6 @@ async function findActive(
  * @param root directory below which a new key is written
  */
 async function ownersOf(
-  context: CommandContext,
   { directory, stored }: Workspace,
   { owner = [], ownerKey = [], recoveryOwner = [] }: SessionOptions,
   root: string,
@@ -147,7 +144,7 @@ async function ownersOf(
   if (!hasOwn && !mayCreate)
     return { keys: stored?.keys ?? ownerKey, publicKeys: files, areListed };
   const out = join(hasOwn ? directory : root, 'keys');
-  if (!hasOwn) await ownerCreate(withoutResult(context), { name, out, type: 'p256' });
+  if (!hasOwn) await createOwnerKey({ name, out, type: 'p256' });
   return {
     keys: [join(out, `${name}.key.pem`), ...ownerKey],
     publicKeys: [join(out, `${name}.pub.pem`), ...files],

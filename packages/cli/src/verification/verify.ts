@@ -5,21 +5,18 @@ import type {
   ExpectedPart,
   FloorKeeperView,
   FollowedLog,
+  ReplicaStatus,
   VerifyCheck,
   VerifyReport,
 } from '@witan/client';
 import type { ValidatedManifest } from '@witan/manifest';
-import { printable } from '@witan/core';
 import { adviceOnOverlaps } from '../applications/clashes.ts';
 import { onlyApplication } from '../applications/parts.ts';
-import { noteJoining } from '../checks/joining.ts';
 import type { CommandContext } from '../context.ts';
 import { describeKeeper, newestKeeper } from '../output/floor-text.ts';
 import { countKinds, describeCounts, headToJson, leafToJson, rowOfLeaf } from '../output/leaves.ts';
 import { describeEnforcement, enforcementOf, type Enforcement } from './policies.ts';
-import type { Finding } from '../diagnosis/findings.ts';
-import { writeOutput } from '../files.ts';
-import { SIMULATED_WARNING, table, type Output } from '../output/printer.ts';
+import { SIMULATED_WARNING, table, type Output, type Result } from '../output/printer.ts';
 import { inCluster } from '../protections/cluster-items.ts';
 import { readDocuments, type DocumentOptions } from '../protections/documents.ts';
 import { attestedReplicas, oldDisks } from '../protections/replicas.ts';
@@ -34,11 +31,12 @@ import {
 } from '../protections/review.ts';
 import { describeRecoveries, ownerNames, recoveriesToJson } from '../trust/recoveries.ts';
 import { withStoredInitdata } from '../workspace/stored.ts';
-import { requireVerified, trusted, type Trusted, type TrustOptions } from '../trust/trust.ts';
+import { trusted, type Trusted, type TrustOptions } from '../trust/trust.ts';
 import { trustedExactly, type ExactOptions } from '../trust/exact.ts';
 import { parseAccepted } from '../manifests/manifest-file.ts';
 import { withDeployers } from '../protections/deployers.ts';
 import { describeSigners } from './signers.ts';
+import type { PageContext } from './verdict-page.ts';
 
 /** Options of `witan verify`. */
 export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'initdata'> {
@@ -52,15 +50,23 @@ export interface VerifyOptions extends TrustOptions, Pick<DocumentOptions, 'init
   readonly pods?: boolean;
 }
 
-/**
- * @throws CliError CLI_VERIFICATION_FAILED, ClientError CLIENT_UNREACHABLE after the report was
- *   printed
- */
-export async function verify(
+/** The outcome of all checks. */
+export interface Verdict extends Result<'Verify'> {
+  readonly report: VerifyReport;
+  readonly page: PageContext;
+  readonly answered: readonly ReplicaStatus[];
+  /** Undefined if the cluster failed a check other than that of `--strict`. */
+  readonly cluster:
+    { readonly client: Client; readonly answers: readonly EndpointStatus[] } | undefined;
+  readonly application: string | undefined;
+}
+
+/** A failed check does not throw: pass the report to `requireVerified`. */
+export async function runChecks(
   context: CommandContext,
   options: VerifyOptions,
   exact?: ExactOptions,
-): Promise<void> {
+): Promise<Verdict> {
   const documents = await readDocuments(await withStoredInitdata(context, options));
   const trust = await (exact ? trustedExactly(context, exact) : trusted(context, options));
   const { client, expected, application, pinned } = trust;
@@ -99,59 +105,19 @@ export async function verify(
   const isPinned = first && checked.ok;
   const verbose = options.verbose === true;
   const protections = found.signers + reviewText(context.printer, review);
-  context.printer.result<'Verify'>(
-    json,
-    describe(report, { isPinned, nameOf, verbose, workloads, keeper, review, protections }),
-  );
-  noteJoining(context, answered);
-  const findings = checked.ok
-    ? await diagnose(context, options, { client, answers: statuses }, application?.name)
-    : undefined;
-  if (options.report !== undefined) {
-    // Loaded lazily, because most runs write no report.
-    const { verdictPage } = await import('./verdict-page.ts');
-    const page = verdictPage(report, {
-      findings,
-      manifest: active ?? known,
-      documents,
-      nameOf,
-      workloads,
-      review,
-    });
-    await writeOutput({ path: options.report, content: page });
-    context.printer.note(`Report: ${options.report}\n`);
-  }
-  requireVerified(report);
+  const text = describe(report, {
+    isPinned,
+    nameOf,
+    verbose,
+    workloads,
+    keeper,
+    review,
+    protections,
+  });
+  const page = { manifest: active ?? known, documents, nameOf, workloads, review };
+  const cluster = checked.ok ? { client, answers: statuses } : undefined;
+  return { value: json, text, report, page, answered, cluster, application: application?.name };
 }
-
-/** The findings for the report. Those about pods are also printed, but decide nothing. */
-async function diagnose(
-  context: CommandContext,
-  options: VerifyOptions,
-  cluster: { readonly client: Client; readonly answers: readonly EndpointStatus[] },
-  name: string | undefined,
-): Promise<readonly Finding[] | undefined> {
-  if (options.report === undefined && options.pods !== true) return undefined;
-  const { diagnoseActive } = await import('../diagnosis/applications.ts');
-  const { findings } = await diagnoseActive(context, options, cluster);
-  const own = findings.filter((one) => name === undefined || (one.application ?? name) === name);
-  for (const { check, state, found } of own) {
-    if (state !== 'ok' && POD_CHECKS.includes(check))
-      context.printer.note(`Warning: ${printable(found)}\n`);
-  }
-  return own;
-}
-
-const POD_CHECKS = [
-  'applications',
-  'pods',
-  'refused',
-  'unprotected',
-  'pending',
-  'unready',
-  'workloads',
-  'ordinary',
-];
 
 const NO_MANIFEST: Review = {
   items: [

@@ -28,7 +28,8 @@ import {
   type ApplyMode,
 } from '../../rollout/preflight.ts';
 import { openRecorded } from '../../rollout/recorded.ts';
-import { asStep, withoutResult, type Result } from '../../rollout/results.ts';
+import { asStep } from '../../rollout/as-step.ts';
+import type { Result } from '../../output/printer.ts';
 import { RevisionSteps } from '../../rollout/revision-steps.ts';
 import { rollOut, type ManifestSteps, type RolledOut } from '../../rollout/rollout.ts';
 import { requireStored } from '../../rollout/secrets.ts';
@@ -187,17 +188,18 @@ async function reportDeployed(
   );
 }
 
-async function generateFor(
-  session: Session,
-  options: Options,
-  context: CommandContext = withoutResult(session.steps.context),
-): Promise<GenerateResult> {
+async function generateFor(session: Session, options: Options): Promise<GenerateResult> {
   const { application, out = session.workspace.directory, file, dryRun = false } = options;
   const made = application === undefined ? ['made'] : ['applications', application];
   const isNew = options.cluster === 'new' && session.workspace.stored === undefined;
   const settings = generateOptions(session, { ...options, ...(isNew && { upgradeDone: true }) });
   const pin = isNew && !dryRun && { newCluster: await newClusterId(session, options) };
-  const step = generate(context, { ...settings, ...pin, file, out: join(out, ...made) });
+  const step = generate(session.steps.context, {
+    ...settings,
+    ...pin,
+    file,
+    out: join(out, ...made),
+  });
   return await asStep(session.steps.context, 'generate', step);
 }
 
@@ -260,20 +262,14 @@ async function check(
 async function wholeManifest(opened: Session, options: Options): Promise<Deployment> {
   const { steps, active } = opened;
   await refuseDeployKey(opened, 'deploy without --application');
-  let files: Deployment['files'];
-  const result = (value: object, text: string): void => {
-    files = { value, text } as Result<'Generate'>;
-  };
-  const shown = { ...steps.context, printer: { ...steps.context.printer, result } };
   const more = {
     claims: claimOptions(opened, options, []),
     releasesHeld: options.holdSecrets === false,
   };
-  const generated = await generateFor(
-    opened,
-    { ...options, ...more },
-    options.dryRun === true ? shown : undefined,
-  );
+  const generated = await generateFor(opened, { ...options, ...more });
+  const files = options.dryRun === true ? generated.report : undefined;
+  const { printer } = steps.context;
+  if (files !== undefined && printer.format !== 'json') printer.note(files.before + files.after);
   const { manifest, merged, documents, part, out } = generated;
   await refuseCopies(generated, options);
   if (active !== undefined)

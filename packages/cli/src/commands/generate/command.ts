@@ -22,10 +22,7 @@ export const GENERATE_COMMANDS: readonly Definition[] = [
       '--owner alice.pub.pem --out made',
     exitCodes: VERIFY_CODES,
     run: async (context) =>
-      (await import('../../generator/generate.ts')).generate(
-        context,
-        await configuredOptions(context),
-      ),
+      (await import('./generate.ts')).generateCommand(context, await configuredOptions(context)),
   }),
   command('post-render', {
     description: 'run generate as a Helm post-renderer, from standard input to standard output',

@@ -6,7 +6,8 @@ import { constants } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { printable } from '@witan/core';
 import type { Command } from 'commander';
-import { generate, type GenerateOptions } from '../../generator/generate.ts';
+import type { GenerateOptions } from '../../generator/generate.ts';
+import { generateCommand } from './generate.ts';
 import type { CommandContext } from '../../context.ts';
 import { failureText } from '../../output/printer.ts';
 import { withConfigFile } from '../config-file.ts';
@@ -27,7 +28,7 @@ export async function postRender(
   try {
     const options = await withConfigFile(command, { ...given, file: ['-'], out: '-' });
     const printer = { ...context.printer, note };
-    await generate({ ...context, printer }, { ...options, isPostRenderer: true });
+    await generateCommand({ ...context, printer }, { ...options, isPostRenderer: true });
   } catch (error) {
     const text = failureText(error);
     log += text;

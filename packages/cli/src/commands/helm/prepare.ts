@@ -17,7 +17,6 @@ import { chooseHeld, isNamed, type Offer, type Recorded } from '../../revisions/
 import { renderingOf, type RecordedRendering } from '../../revisions/rendering.ts';
 import type { NewRevision } from '../../revisions/store.ts';
 import { digestOf } from '../../rollout/old-pods.ts';
-import { withoutResult } from '../../rollout/results.ts';
 import {
   generateRevision,
   isImportable,
@@ -278,7 +277,7 @@ async function generatePods(
     input: [...files, ...kept],
     out,
   };
-  return await generate(withoutResult(session.steps.context), options);
+  return await generate(session.steps.context, options);
 }
 
 function complete(

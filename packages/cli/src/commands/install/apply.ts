@@ -5,14 +5,13 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setManifestFile } from '../../approvals/application-update.ts';
-import { ownerCreate } from '../../owner-keys/create.ts';
+import { createOwnerKey } from '../../owner-keys/create.ts';
 import { timeoutMsOf, type ClusterOptions, type CommandContext } from '../../context.ts';
 import { readContexts, type NamedCluster, fullEndpoint } from '../../contexts/file.ts';
 import { settingsDirectory } from '../../contexts/find.ts';
 import { kubeContextFor, remember } from '../../contexts/remember.ts';
 import { applyAdmissionPolicy, createNamespace } from '../../rollout/namespaces.ts';
 import { initdataOf, objectsIn, type KubeObject } from '../../kubernetes/objects.ts';
-import { withoutResult } from '../../rollout/results.ts';
 import { verdictOf, verifyCluster } from '../../verification/after-rollout.ts';
 import { Steps } from '../../kubernetes/steps.ts';
 import { kubernetesVersion } from '../../rollout/version.ts';
@@ -127,7 +126,7 @@ function installedAlready({ name, namespace }: Named, found: string): CliError {
 }
 
 /** The owners of the first manifest. Without options, that is one whose key is created here. */
-async function publicKeysOf({ steps, options, directory }: Job): Promise<readonly string[]> {
+async function publicKeysOf({ options, directory }: Job): Promise<readonly string[]> {
   if (options.owner !== undefined) return options.owner;
   if (options.ownerKey !== undefined) {
     const expected = 'the public keys of the owners, with --owner-key';
@@ -135,7 +134,7 @@ async function publicKeysOf({ steps, options, directory }: Job): Promise<readonl
   }
   const out = join(directory, 'keys');
   if (!(await exists(join(out, `${OWNER}.key.pem`))))
-    await ownerCreate(withoutResult(steps.context), { name: OWNER, out, type: 'p256' });
+    await createOwnerKey({ name: OWNER, out, type: 'p256' });
   return [join(out, `${OWNER}.pub.pem`)];
 }
 

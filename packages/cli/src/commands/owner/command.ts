@@ -15,6 +15,6 @@ export const OWNER_COMMANDS: readonly Definition[] = [
       '--out <dir>': { help: 'directory for the private and the public key', default: '.' },
     },
     example: 'witan owner create --name alice --out keys',
-    run: async (...args) => (await import('../../owner-keys/create.ts')).ownerCreate(...args),
+    run: async (...args) => (await import('./owner.ts')).ownerCreate(...args),
   }),
 ];

@@ -12,12 +12,11 @@ import { objectsOf, readSources } from '@witan/kubernetes';
 import { memoryOf, slotsOf } from '@witan/kubernetes/settings';
 import type { ValidatedManifest } from '@witan/manifest';
 import { refreshSchedule } from '../../installation/backup-schedule.ts';
-import { verdictOf } from '../../verification/after-rollout.ts';
-import { verify } from '../../verification/verify.ts';
+import { verdictOf, verifyQuietly } from '../../verification/after-rollout.ts';
 import { timeoutMsOf, type CommandContext } from '../../context.ts';
 import { initdataOf } from '../../kubernetes/objects.ts';
 import { fetchSimulatedKeys } from '../../rollout/namespaces.ts';
-import { asStep, resultOf } from '../../rollout/results.ts';
+import { asStep } from '../../rollout/as-step.ts';
 import { Steps } from '../../kubernetes/steps.ts';
 import { missingOption, wrongOption } from '../../errors.ts';
 import { exists, writeOutput } from '../../files.ts';
@@ -495,11 +494,7 @@ async function finish(
   const initdata = [dirname(referenceValues), ...directories];
   const trust = { ...clusterOptionsIn(options), manifest: path, initdata };
   const report = await owners.withNewTunnels((context) =>
-    asStep(
-      context,
-      'verify',
-      resultOf<'Verify'>(context, (inner) => verify(inner, trust)),
-    ),
+    asStep(context, 'verify', verifyQuietly(context, trust)),
   );
   const { printer } = steps.context;
   printer.note(verdictOf(report, printer.isVerbose));
