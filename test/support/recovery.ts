@@ -1,8 +1,18 @@
 /** Steps that tests of backups and of old disks share. */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { runInitializer, waitForStatuses } from '@witan/devcluster';
+import { runInitializer, waitForStatuses, type DevCluster } from '@witan/devcluster';
+import { until } from '@witan/suite/until';
 import { runWitan, type DeploymentUnderTest } from './deployment.ts';
+
+/** Waits until a slot's current process has opened its journal, and wrapped so many seeds. */
+export async function waitForJournal(cluster: DevCluster, slot: string, seeds = 0): Promise<void> {
+  await until(`the journal of ${slot}, with ${seeds} wrapped seeds`, 90_000, async () => {
+    const log = await readFile(cluster.layout.log(slot), 'utf8');
+    const own = log.slice(log.lastIndexOf('own evidence verified'));
+    return own.split('"seed wrapped"').length > seeds && own.includes('"journal opened"');
+  });
+}
 
 /** Commands and a pod for a deployment with recovery owners. */
 export function recoverySteps(test: DeploymentUnderTest) {

@@ -156,7 +156,6 @@ export * from './volume-label.ts';
 export * from './owner/volume-escrow.ts';
 export {
   decodeVolumeLabelUnverified,
-  VOLUME_LABEL_BYTES_MAX,
   type VolumeDescription,
   type VolumeLabel,
 } from './volume-label-format.ts';

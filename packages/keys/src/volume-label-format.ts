@@ -16,9 +16,6 @@ export const MAC_BYTES = 32;
 export const VOLUME_KEY_BYTES = 32;
 const WRAPPED_KEY_BYTES = NONCE_BYTES + VOLUME_KEY_BYTES + TAG_BYTES;
 
-/** Size of a label with the largest recovery header. */
-export const VOLUME_LABEL_BYTES_MAX: number = RECOVERY_HEADER_BYTES_MAX + 4096;
-
 /** The fields of a label that describe the volume. */
 export interface VolumeDescription extends VolumeName {
   readonly clusterId: ClusterId;

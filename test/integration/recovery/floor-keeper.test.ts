@@ -17,6 +17,7 @@ import { decodeFloorCheckpoint, type FloorCheckpoint } from '@witan/manifest';
 import { skipUnless } from '@witan/testkit/needs';
 import { until } from '@witan/suite/until';
 import { deploy, runWitan } from '../../support/deployment.ts';
+import { waitForJournal } from '../../support/recovery.ts';
 
 let directory = '';
 let service: TransitServer;
@@ -67,12 +68,7 @@ async function served(epoch: number): Promise<readonly ReplicaStatus[]> {
     `all slots vote in epoch ${epoch}`,
     (all) => allServe(current.cluster, all) && all.every((one) => one.epoch === epoch),
   );
-  for (const slot of slots()) {
-    await until(`the journal of ${slot}`, 90_000, async () => {
-      const log = await readFile(current.cluster.layout.log(slot), 'utf8');
-      return log.lastIndexOf('"journal opened"') > log.lastIndexOf('"listening"');
-    });
-  }
+  for (const slot of slots()) await waitForJournal(current.cluster, slot);
   return statuses;
 }
 

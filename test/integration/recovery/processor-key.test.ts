@@ -1,5 +1,5 @@
 /** Power cuts of real processes that wrap the seed with their simulated processors' keys. */
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import {
   copyInUse,
@@ -20,7 +20,7 @@ import {
   useDeployment,
   type DeploymentUnderTest,
 } from '../../support/deployment.ts';
-import { recoverySteps } from '../../support/recovery.ts';
+import { recoverySteps, waitForJournal } from '../../support/recovery.ts';
 
 type Launch = Parameters<DevCluster['startSlot']>[1];
 
@@ -37,11 +37,7 @@ const NEWER = on({ tcb: { bootloader: 10, tee: 0, snp: 24, microcode: 90 } });
 
 /** Waits until a slot's current process has wrapped so many seeds. */
 async function waitUntilWrapped(cluster: DevCluster, slot: string, seeds: number): Promise<void> {
-  await until(`a wrapped seed of ${slot}`, 60_000, async () => {
-    const log = await readFile(cluster.layout.log(slot), 'utf8');
-    const own = log.slice(log.lastIndexOf('own evidence verified'));
-    return own.split('"seed wrapped"').length > seeds && own.includes('"journal opened"');
-  });
+  await waitForJournal(cluster, slot, seeds);
   // An earlier journal has the seed under the key of the earlier processor or firmware.
   await until(`a single journal of ${slot}`, 60_000, async () => {
     const data = cluster.layout.data(slot);

@@ -6,8 +6,6 @@
 export const SNP_REPORT_BYTES = 0x4a0;
 /** The signature covers the bytes before it. */
 export const SNP_SIGNED_BYTES = 0x2a0;
-/** Length of the guest's own data. */
-export const SNP_REPORT_DATA_BYTES = 64;
 /** Length of r and of s in the signature, without their padding. */
 export const SNP_COMPONENT_BYTES = 48;
 

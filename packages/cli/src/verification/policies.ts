@@ -1,13 +1,7 @@
 /** The guest policies behind a manifest, summarised for each workload. */
 import { isWildcard } from '@witan/manifest';
 import { fieldsOf } from '@witan/core';
-import { changesOf, describeChangeSets } from '../protections/changes.ts';
-import {
-  configurationOf,
-  readDocuments,
-  type Documents,
-  type Initdata,
-} from '../protections/documents.ts';
+import { configurationOf, type Documents, type Initdata } from '../protections/documents.ts';
 import type { Guests } from '../protections/subjects.ts';
 
 const NAMES_SHOWN = 4;
@@ -19,11 +13,6 @@ const POLICIES = {
   outdated: 'OUTDATED POLICY',
   enforced: 'the guest enforces its policy',
 } as const;
-
-/** @param manifest path of a manifest; without one nothing is known */
-export function documentsBeside(manifest: string | undefined): Promise<Documents> {
-  return readDocuments({ manifest });
-}
 
 /** One workload, with what is known of the guests that the manifest accepts for it. */
 export interface Enforcement {
@@ -81,13 +70,4 @@ export function describeEnforcement(list: readonly Enforcement[]): readonly (rea
     const more = changing.length === 0 ? '' : `; the host may change ${changing.join(', ')}`;
     return [`  ${workload}`, `${POLICIES[policy]}${more}`, describeNames(names)];
   });
-}
-
-/** The changes alone, as the list of protections shows them. */
-export function describePolicyChanges(
-  before: Guests | undefined,
-  after: Guests,
-  documents: Documents,
-): string {
-  return describeChangeSets(changesOf(before, after, documents));
 }

@@ -1,10 +1,8 @@
 /** `witan policy …`, and what other commands say about policies. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import {
-  describePolicyChanges,
-  documentsBeside,
-  enforcementOf,
-} from '../../src/verification/policies.ts';
+import { changesOf, describeChangeSets } from '../../src/protections/changes.ts';
+import { readDocuments } from '../../src/protections/documents.ts';
+import { enforcementOf } from '../../src/verification/policies.ts';
 import { Desk, type Said } from '../support/desk.ts';
 import { VALUES } from '../../testing/reference-values.ts';
 import { readManifest } from '../../src/manifests/manifest-file.ts';
@@ -109,7 +107,7 @@ describe('policies behind a manifest', () => {
     const path = desk.path('made', 'manifest.json');
     await generate(pod(), '--no-policy');
     const first = await readManifest(path);
-    expect(enforcementOf(first, await documentsBeside(path))).toMatchObject([
+    expect(enforcementOf(first, await readDocuments({ manifest: path }))).toMatchObject([
       { workload: 'web', policy: 'none' },
     ]);
     expect(enforcementOf(first, new Map())).toMatchObject([{ policy: 'unknown' }]);
@@ -117,17 +115,17 @@ describe('policies behind a manifest', () => {
     const before = await readManifest(path);
     await generate(pod('    args: [--unsafe]\n'), ...images());
     const after = await readManifest(path);
-    const documents = await documentsBeside(path);
+    const documents = await readDocuments({ manifest: path });
     expect(enforcementOf(after, documents)).toMatchObject([
       { workload: 'web', policy: 'enforced', changing: ['serviceaccount'] },
     ]);
-    expect(describePolicyChanges(before, after, documents)).toBe(
+    expect(describeChangeSets(changesOf(before, after, documents))).toBe(
       'Changes to what guests allow:\n' +
         '  web - containers.app.arguments ' +
         '["/witan/.check-hosts-discard-output","--from-image","/start"]\n' +
         '  web + containers.app.arguments ' +
         '["/witan/.check-hosts-discard-output","--from-image","/start","--unsafe"]\n',
     );
-    expect(describePolicyChanges(after, after, documents)).toBe('');
+    expect(describeChangeSets(changesOf(after, after, documents))).toBe('');
   });
 });
