@@ -1,29 +1,12 @@
-/** The syntax of durations. It imports nothing, so that help and completion stay fast. */
-
-const UNIT_SECONDS: Readonly<Record<string, number>> = {
-  d: 86_400,
-  h: 3600,
-  m: 60,
-  s: 1,
-  ms: 0.001,
-};
-
-/** Reads a duration as Helm does, with days too. Returns undefined for any other text. */
-export function durationSeconds(text: string): number | undefined {
-  const parts = [...text.matchAll(/(\d{1,9}(?:\.\d*)?|\.\d+)(ms|[dhms])/gy)];
-  if (text === '' || parts.map(([all]) => all).join('') !== text) return undefined;
-  return parts.reduce(
-    (sum, [, count, unit = '']) => sum + Number(count) * (UNIT_SECONDS[unit] ?? 0),
-    0,
-  );
-}
+/** Lets flags with a unit of time take a duration. */
+import { durationSeconds } from '@witan/core/duration';
 
 /**
  * For a flag whose value is `<seconds>`, `<hours>` or `<days>`, a parser that converts a duration
  * to that unit. Other text is left for the command to check.
  */
 export function durationParserOf(syntax: string): ((text: string) => string) | undefined {
-  const unit = UNIT_SECONDS[/<(seconds|hours|days)>$/.exec(syntax)?.[1]?.[0] ?? ''];
+  const unit = durationSeconds(`1${/<(seconds|hours|days)>$/.exec(syntax)?.[1]?.[0] ?? ''}`);
   if (unit === undefined) return undefined;
   return (text) => {
     const seconds = durationSeconds(text);

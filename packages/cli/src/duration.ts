@@ -1,5 +1,5 @@
 /** Durations on the command line. */
-import { durationSeconds } from './duration-syntax.ts';
+import { durationSeconds } from '@witan/core';
 import { wrongOption } from './errors.ts';
 
 /** Reads a duration, or a number of seconds. @throws CliError CLI_USAGE */

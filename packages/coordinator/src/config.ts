@@ -2,7 +2,7 @@
  * Settings from the host: names, addresses and a directory. They are untrusted: a wrong slot or
  * address affects only availability. Security settings are in the measured initdata (initdata.ts).
  */
-import { IdError, slotName, type SlotName, type ErrorFields } from '@witan/core';
+import { durationSeconds, IdError, slotName, type SlotName, type ErrorFields } from '@witan/core';
 import {
   allowsOldTdxKernel,
   ENDORSEMENT_USAGE,
@@ -47,6 +47,7 @@ export const COORDINATOR_USAGE: string = `Usage: witan-coordinator --slot NAME -
          --peer NAME=HOST:PORT --data DIR [options]
 
 Runs one Coordinator replica. Settings may also come from the environment.
+SECONDS is a number, or a duration such as 5m.
 
   --slot NAME            slot that this process fills            (WITAN_SLOT)
   --listen HOST:PORT     where to listen                         (WITAN_LISTEN)
@@ -139,7 +140,7 @@ export function parseConfig(
 }
 
 function readSeconds(text: string): number {
-  const seconds = Number(text);
+  const seconds = durationSeconds(text) ?? Number(text);
   if (seconds >= 0 && seconds <= STOP_WAIT_SECONDS_MAX && text !== '') return seconds * 1000;
   throw usage('--stop-wait', `0 to ${STOP_WAIT_SECONDS_MAX} seconds`, text);
 }

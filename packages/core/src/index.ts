@@ -5,6 +5,7 @@ export * from './byte-reader.ts';
 export * from './bytes.ts';
 export * from './canonical.ts';
 export * from './der.ts';
+export * from './duration.ts';
 export * from './errors.ts';
 export * as field from './fields.ts';
 export { badValue, type Codec } from './fields.ts';

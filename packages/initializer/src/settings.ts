@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:os';
 import { isAbsolute } from 'node:path';
-import type { ErrorFields } from '@witan/core';
+import { durationSeconds, type ErrorFields } from '@witan/core';
 import {
   ENDORSEMENT_USAGE,
   parseFlags,
@@ -64,6 +64,7 @@ export interface Reload {
 export const INITIALIZER_USAGE: string = `Usage: witan-initializer [options]
 
 Attests this pod to the Coordinators, then writes its certificate, key, trust anchors and secrets.
+SECONDS is a number, or a duration such as 5m.
 
   --output DIR          write the files to this directory (WITAN_OUTPUT; default: /witan)
   --group ID            let this group, by number, read the key and the secrets too
@@ -191,7 +192,7 @@ function readRenewal(
 }
 
 function readCheck(text: string): number {
-  const seconds = Number(text);
+  const seconds = durationSeconds(text) ?? Number(text);
   const fits = text !== '' && seconds >= 1 && seconds <= 86_400;
   if (!fits) throw usage('--check', '1 to 86400 seconds', text);
   return seconds * 1000;
@@ -255,7 +256,7 @@ function readCommand(text: string): readonly string[] {
 
 function readTimeout(text: string | undefined): number {
   if (text === undefined || text === '') return Number.POSITIVE_INFINITY;
-  const seconds = Number(text);
+  const seconds = durationSeconds(text) ?? Number(text);
   if (seconds > 0 && Number.isFinite(seconds)) return seconds * 1000;
   throw usage('--timeout', 'a number of seconds greater than 0', text);
 }

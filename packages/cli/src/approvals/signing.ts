@@ -2,7 +2,7 @@
  * Signs an approval with a local key or externally. For external signing, the exact bytes are
  * written to a file; the signature is read from another file and verified before it is sent.
  */
-import { bytesEqual, decodeTextFile, unwrapToken, utf8 } from '@witan/core';
+import { bytesEqual, decodeTextFile, durationSeconds, unwrapToken, utf8 } from '@witan/core';
 import { nodeCrypto, readForeignSignature, signingHint } from '@witan/keys';
 import {
   approvalRule,
@@ -20,7 +20,6 @@ import {
 } from '@witan/manifest';
 import { clockOffset } from '../checks/clocks.ts';
 import type { CommandContext } from '../context.ts';
-import { durationSeconds } from '../duration-syntax.ts';
 import { CliError, wrongOption } from '../errors.ts';
 import { readInput, readNormalized, refuseExisting, writeOutput } from '../files.ts';
 import { openSigner } from '../owner-keys/signer.ts';

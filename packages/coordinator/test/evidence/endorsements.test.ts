@@ -211,6 +211,14 @@ describe('settings of a Coordinator', () => {
     expect(parseConfig(all, {})?.endorsements.maximumAgeMs).toBe(3650 * 24 * HOUR_MS);
   });
 
+  it('take durations, within the same limits', () => {
+    const parse = (time: string) => parseConfig(all, { WITAN_STOP_WAIT: time })?.stopWaitMs;
+    expect([parse('300'), parse('5m')]).toEqual([300_000, 300_000]);
+    const aged = parseConfig([...all, '--endorsements-max-age', '36h'], {});
+    expect(aged?.endorsements.maximumAgeMs).toBe(36 * HOUR_MS);
+    expect(() => parse('2h')).toThrow(expect.objectContaining({ code: 'COORDINATOR_USAGE' }));
+  });
+
   it('are refused with the option that is wrong', () => {
     expect(() => parseConfig([...all, '--endorsements-max-age', 'never'], {})).toThrow(
       expect.objectContaining({ code: 'COORDINATOR_USAGE' }),

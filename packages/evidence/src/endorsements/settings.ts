@@ -6,7 +6,7 @@
  * then rejected. The maximum age does not protect against a host, which can set any value; only the
  * expiry signed by the vendor does.
  */
-import { textList } from '@witan/core';
+import { durationSeconds, textList } from '@witan/core';
 import { EndorsementsError } from './errors.ts';
 import { PCCS_ROOT_LIST, type BaseUrls } from './sources.ts';
 import type { EndorsementStoreOptions } from './store.ts';
@@ -95,7 +95,8 @@ function readFlag(text: string | undefined): boolean {
 }
 
 function readDays(text: string): number {
-  const days = Number(text);
+  const seconds = durationSeconds(text);
+  const days = seconds === undefined ? Number(text) : (seconds * 1000) / DAY_MS;
   if (text.trim() !== '' && days > 0 && days <= MAXIMUM_AGE_DAYS_MAX) return days;
   const expected = `days, above 0 and at most ${MAXIMUM_AGE_DAYS_MAX}`;
   throw invalid('endorsements-max-age', expected, text);
