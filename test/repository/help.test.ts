@@ -91,6 +91,7 @@ it.each(['helm upgrade', 'deploy', 'generate', 'install'])(
     expect(flagsIn(full).toSorted()).toEqual(all.toSorted());
     expect(flagsIn(short).length).toBeLessThanOrEqual(32);
     expect(short).toContain(`also list ${all.length - flagsIn(short).length} less common options`);
+    expect(all.filter((flag) => !short.includes(flag))).toEqual([]);
     expect(full).toMatch(
       /^Options:.*^Options that override a check:.*^Output options:.*^Example:/ms,
     );

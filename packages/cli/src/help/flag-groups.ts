@@ -91,6 +91,11 @@ export function groupFlags(command: Command, example: string): void {
         .filter((one) => command.getOptionValue('helpAll') === true || !hidden.includes(one))
         .toSorted((a, b) => rankOf(a) - rankOf(b) || Number(isRare(a)) - Number(isRare(b)))
         .map((one) => one.helpGroup(FLAG_GROUPS[rankOf(one)]?.heading ?? '')),
+    // The names let users search the short help for a rare flag.
+    optionDescription: (one) =>
+      one.long === HELP_ALL && command.getOptionValue('helpAll') !== true
+        ? `${one.description}: ${hidden.map(({ long }) => long).join(', ')}`
+        : usual.optionDescription(one),
     // Commander would order the groups by the registration of their flags.
     groupItems: (_all, visible, groupOf) => Map.groupBy(visible, groupOf),
   });
