@@ -48,12 +48,14 @@ export function missingFor(problems: readonly string[] = [], loss: string): read
  */
 export function evidencePortOf(document: Initdata | undefined): readonly Statement[] {
   if (document === undefined || isObject(document.settings['mesh'])) return [];
-  return when(
-    document.settings['blocksEvidencePort'] !== true || !isInPlace(document, 'evidencePort'),
-    'host',
+  if (document.settings['blocksEvidencePort'] === true && isInPlace(document, 'evidencePort'))
+    return [
+      ['ok', 'an initializer of 0.4.0 or later closes the evidence port 8006 to applications'],
+    ];
+  const risk =
     'its programs can get the guest’s evidence on port 8006, ' +
-      'so a server-side request forgery reveals the pod’s secrets',
-  );
+    'so a server-side request forgery reveals the pod’s secrets';
+  return [['host', risk]];
 }
 
 const PROCESSOR_KEY: readonly Statement[] = [

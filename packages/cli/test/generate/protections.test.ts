@@ -579,7 +579,9 @@ it('reports the evidence port unless a policy enforces its firewall', async () =
   const texts = await Promise.all(
     [{}, { annotations }, { annotations, config: null }].map((one) => initdata(one)),
   );
-  expect([...documents(...texts).values()].map((one) => evidencePortOf(one).length)).toEqual([
-    1, 0, 1,
+  expect([...documents(...texts).values()].map((one) => evidencePortOf(one)[0]?.[0])).toEqual([
+    'host',
+    'ok',
+    'host',
   ]);
 });
