@@ -30,6 +30,28 @@ const call = async () => (await fetch('http://' + process.argv[2] + ':8080')).te
 setInterval(() => call().then(console.log, (error) => console.log(String(error.cause))), 3000);
 process.on('SIGTERM', () => process.exit(0));`;
 
+/** Serves the evidence port and a control port, and logs which of them it can reach. */
+const SCANNER = `const net = require('net');
+const reach = (port) => new Promise((done) => net.createServer().listen(port, () =>
+  net.connect(port, '127.0.0.1', () => done('open')).on('error', ({ code }) => done(code))));
+Promise.all([8006, 8007].map(reach)).then((results) => console.log('ports: ' + results));
+process.on('SIGTERM', () => process.exit(0));`;
+
+const scanner = (image: string): string => `---
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: scanner }
+spec:
+  selector: { matchLabels: { app: scanner } }
+  template:
+    metadata:
+      labels: { app: scanner }
+      annotations: { witan.dev/mesh: 'false', witan.dev/logs: '*' }
+    spec:
+      runtimeClassName: ${PEER_POD_CLASS}
+      containers: [{ name: worker, image: '${image}', command: [/usr/local/bin/node, /scan.cjs] }]
+`;
+
 const workload = (name: string, runtimeClass: string, other: string, image: string): string => `---
 apiVersion: apps/v1
 kind: Deployment
@@ -63,13 +85,17 @@ async function deploy(rig: Rig, owner: Owner): Promise<void> {
   const { registry } = await clusterOf(rig);
   const image = await registry.add(
     'registry.example.com/peers/worker',
-    [{ path: 'main.cjs', mode: 0o644, content: Buffer.from(PROGRAM) }],
+    [
+      { path: 'main.cjs', mode: 0o644, content: Buffer.from(PROGRAM) },
+      { path: 'scan.cjs', mode: 0o644, content: Buffer.from(SCANNER) },
+    ],
     { entrypoint: ['/usr/local/bin/node', '/main.cjs'], layers: registry.nodeLayers() },
   );
   const objects = [
     `apiVersion: v1\nkind: Secret\nmetadata: { name: payments }\nstringData: { key: ${KEY} }\n`,
     workload('receipts', PEER_POD_CLASS, 'ledger', image),
     workload('ledger', NATIVE_CLASS, 'receipts', image),
+    scanner(image),
   ];
   owner.write('peers.yaml', objects.join(''));
   owner.write('images.json', JSON.stringify(registry.configurations));
@@ -109,8 +135,8 @@ export async function peerPodsScenario(rig: Rig): Promise<string | undefined> {
   hypervisor.interceptor = () => undefined;
   const earlier = hypervisor.guests.length;
   const owner = await installCoordinators(rig, NAMESPACE, 3, 'az-snp');
-  await step('deployed a peer pod and a pod on bare metal', () => deploy(rig, owner));
-  await step('both have the held Secret, and call each other in the mesh', async () => {
+  await step('deployed two peer pods and a pod on bare metal', () => deploy(rig, owner));
+  await step('two have the held Secret, and call each other in the mesh', async () => {
     const answer = new RegExp(createHash('sha256').update(KEY).digest('hex'));
     for (const name of ['receipts', 'ledger'])
       await logMatching(owner, `deployment/${name}`, 'worker', answer);
@@ -124,6 +150,9 @@ export async function peerPodsScenario(rig: Rig): Promise<string | undefined> {
       [],
     );
   });
+  await step('the peer pod outside the mesh cannot reach the evidence port', () =>
+    logMatching(owner, 'deployment/scanner', 'worker', /ports: ECONNREFUSED,open/),
+  );
   await recordPod(rig, owner, (await podsOf(owner, 'receipts'))[0] ?? '', 'go/peer-pod');
   await step('the scheduled backup verified', () => backUp(rig, owner));
   await step("the forwarder's directory did not open the start gate", async () => {
