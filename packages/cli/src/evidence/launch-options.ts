@@ -1,6 +1,7 @@
 /** Parses the options from which an SEV-SNP launch digest is computed. */
 import { CPU_SIGNATURES, cpuSignature, type VmmKind } from '@witan/attestation';
-import { CliError, wrongOption } from '../errors.ts';
+import type { CliError } from '../errors.ts';
+import { wrongOption } from '../errors.ts';
 import type { SnpHost } from '../kata/registers.ts';
 import type { PlatformOptions } from './platform-values.ts';
 

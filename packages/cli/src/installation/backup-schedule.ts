@@ -1,5 +1,5 @@
 /** Keeps the CronJob that saves backups in step with the installation. */
-import { Steps } from '../kubernetes/steps.ts';
+import type { Steps } from '../kubernetes/steps.ts';
 import type { Installation } from './location.ts';
 
 /** Lets an existing job accept the Coordinators of an upgrade. */

@@ -1,6 +1,6 @@
 /** Reads the imported secrets of a cluster, and submits a change to them. */
 import type { Client, SecretList, SettledDeployment } from '@witan/client';
-import { secretsChange } from '../approvals/change.ts';
+import type { secretsChange } from '../approvals/change.ts';
 import { collect, reportGiven, sendEach, type CollectOptions } from '../approvals/one-by-one.ts';
 import { noteClocks } from '../checks/clocks.ts';
 import type { ClusterOptions, CommandContext } from '../context.ts';
