@@ -76,7 +76,8 @@ const SHARED = [
 /** These test helpers register hooks when imported, which happens once for each process. */
 const REGISTERS_HOOKS = /support\/(daemon|hierarchy|pod)\.ts'/;
 
-const MOCKS_MODULES = /\bvi\.(mock|doMock|resetModules)\b/;
+/** Replaces a module, or spies on one of its exports. */
+const MOCKS_MODULES = /\bvi\.(?:mock|doMock|resetModules)\b|import \* as (\w+) .*spyOn\(\1,/s;
 
 /** A file that fakes timers, changes globals or measures memory runs alone. */
 const CHANGES_GLOBALS = [

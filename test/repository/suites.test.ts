@@ -25,6 +25,7 @@ describe('suites', () => {
   it.each([
     ['expect(1).toBe(1);', 'shared'],
     ["vi.mock('node:dns');", 'mocked'],
+    ["import * as a from './a.ts';\nvi.spyOn(a, 'b');", 'mocked'],
     ['process.memoryUsage();', 'isolated'],
     ['vi.useFakeTimers();', 'isolated'],
     ["process.env['HOME'] = '/';", 'isolated'],
