@@ -48,9 +48,8 @@ export function parse(
 ): Selection | HelmCall | number {
   let result: Selection | number = EXIT.ok;
   const stderr = (text: string): void => options.stderr(withoutCommands(text, argv));
-  const program = createProgram({ ...options, stderr }, (selection) => {
-    result = selection;
-  });
+  const select = (selection: Selection): void => void (result = selection);
+  const program = createProgram({ ...options, stderr }, select, argv[0]);
   const helm = program.commands.find((one) => one.name() === 'helm' && argv[0] === 'helm');
   // There, --version names the version of a chart.
   if (helm) program.enablePositionalOptions();
@@ -66,10 +65,11 @@ export function parse(
   return result;
 }
 
-/** The tree of all commands. */
+/** The tree of all commands. If `first` names a command, only its branch is built, to save time. */
 export function createProgram(
   { stdout, stderr, commit, extraCommands = [] }: ProgramOptions,
   select?: (selection: Selection) => void,
+  first?: string,
 ): Command {
   const program = new Command('witan')
     .description('Set up, verify and operate a cluster of Witan Coordinators.')
@@ -82,7 +82,10 @@ export function createProgram(
     .showHelpAfterError('(see --help)')
     .configureOutput({ writeOut: stdout, writeErr: stderr })
     .exitOverride();
-  for (const details of [...COMMANDS, ...extraCommands]) {
+  const all = [...COMMANDS, ...extraCommands];
+  const branch = all.filter(({ syntax }) => syntax.split(' ')[0] === first);
+  // Completion reads the whole tree.
+  for (const details of branch.length === 0 || first === '__complete' ? all : branch) {
     const parsed = addCommand(program, details.syntax.split(' '), details);
     if ('run' in details) parsed.action(() => select?.({ details, parsed }));
   }
