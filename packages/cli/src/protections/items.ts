@@ -7,6 +7,7 @@ import {
   describeLostWrites,
   hostInputsOf,
   INITIALIZER_NAME,
+  isOwnContainer,
   isPinned,
   lostWritesOf,
   measuredSecretKeys,
@@ -48,7 +49,11 @@ export function missingFor(problems: readonly string[] = [], loss: string): read
  */
 export function evidencePortOf(document: Initdata | undefined): readonly Statement[] {
   if (document === undefined || isObject(document.settings['mesh'])) return [];
-  if (document.settings['blocksEvidencePort'] === true && isInPlace(document, 'evidencePort'))
+  const hasRule = document.settings['blocksEvidencePort'] === true;
+  const isRemovable = Object.entries(currentPod(document)?.containers ?? {}).some(
+    ([name, { capabilities }]) => !isOwnContainer({ name }) && capabilities.includes('NET_ADMIN'),
+  );
+  if (hasRule && !isRemovable && isInPlace(document, 'evidencePort'))
     return [
       ['ok', 'an initializer of 0.4.0 or later closes the evidence port 8006 to applications'],
     ];

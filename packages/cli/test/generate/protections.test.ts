@@ -576,12 +576,16 @@ it.each([
 
 it('reports the evidence port unless a policy enforces its firewall', async () => {
   const annotations = { 'witan.dev/block-evidence-port': 'true' };
+  const app = { securityContext: { capabilities: { add: ['NET_ADMIN'] } } };
   const texts = await Promise.all(
-    [{}, { annotations }, { annotations, config: null }].map((one) => initdata(one)),
+    [{}, { annotations }, { annotations, config: null }, { annotations, app }].map((one) =>
+      initdata(one),
+    ),
   );
   expect([...documents(...texts).values()].map((one) => evidencePortOf(one)[0]?.[0])).toEqual([
     'host',
     'ok',
+    'host',
     'host',
   ]);
 });
