@@ -377,6 +377,13 @@ function keepingTests(chart: Chart): void {
 }
 
 function saltTests(chart: Chart): void {
+  it('does not take an encoded PEM file for a ciphertext of an unused password', async () => {
+    const release = chart(secret({ key: 'genPrivateKey "ecdsa" | b64enc' }));
+    await release.up(SECOND);
+    await release.up(SECOND, { isUnreadable: true });
+    expect(release.origin('db/key')).toBe('kept');
+  });
+
   it('does not ignore a salted password whose previous value is unknown or unset', async () => {
     const release = chart(SUPPLIED + secret({ password: 'print $p (randAlpha 9) | sha256sum' }));
     await release.up();
@@ -526,6 +533,20 @@ function userListTests(chart: Chart): void {
     const list = `{{ $p := .Values.${path} }}${secret({ web })}`;
     const release = chart(list + settings({ header: 'print "job:" $p | b64enc' }));
     await expectStop(release.up(`--set ${path}=correct-horse`), EXPOSED);
+  });
+
+  it('stops for a copy of a hashed password that is part of another password', async () => {
+    const web = 'print (bcrypt .Values.access.job) " " (bcrypt .Values.adminPassword)';
+    const header = 'print "job:" .Values.access.job | b64enc';
+    const values = '--set access.job=correct-horse,adminPassword=correct-horse-2';
+    await expectStop(chart(secret({ web }) + settings({ header })).up(values), EXPOSED);
+  });
+
+  it('does not take the settings of users for passwords', async () => {
+    const role = '.Values.users.default_role';
+    const release = chart(secret({ web: `print "all:\\n  role: " ${role}` }) + settings({ role }));
+    await release.up('--set users.default_role=Read-Only-Viewer');
+    expect(release.settings()).toEqual({ role: 'Read-Only-Viewer' });
   });
 
   it('accepts a list of users whose names are public', async () => {

@@ -68,9 +68,11 @@ function suppliedSecrets(
     // Another value, such as the name of an image, can be equal to a weak password.
     const named = inputs.filter(({ path, text }) => isSensitive(path, text));
     const others = inputs.filter((one) => !named.some(({ text }) => text.includes(one.text)));
-    const hashed = hashedIn(run, key.text, inputs);
-    const unnamed = others.filter((one) => hashed.includes(one) || isSecretIn(key, one));
-    for (const one of [...named, ...unnamed]) secrets.set(one, key.name);
+    const hashed = hashedIn(run, key.text, inputs).filter(
+      (one) => !named.some(({ text }) => text === one.text),
+    );
+    const unnamed = others.filter((one) => isSecretIn(key, one));
+    for (const one of [...named, ...hashed, ...unnamed]) secrets.set(one, key.name);
   }
   return new Map([...secrets].filter(([, name]) => !run.request.isExposed(name)));
 }

@@ -18,6 +18,7 @@ const WORD_BYTES_MIN = 4;
 const PROBES_MAX = 32;
 /** At least an initialization vector and one block, as `encryptAES` returns them. */
 const CIPHERTEXT = /^(?:[A-Za-z0-9+/]{4}){10,}[A-Za-z0-9+/=]{4}$/;
+const ENCODED_PEM = btoa('-----BEGI');
 
 /** The texts that may be the password of a salted hash, the most likely first. */
 export function likelyPasswords(inputs: readonly Input[]): readonly string[] {
@@ -191,10 +192,11 @@ export async function refuseIgnored(
     (one) => !placed.has(one) && !documents.some(({ text }) => text.includes(String(one.value))),
   );
   const isOpaque = (part: string): boolean =>
-    CIPHERTEXT.test(part) ||
+    (CIPHERTEXT.test(part) && !part.startsWith(ENCODED_PEM)) ||
     part.search(BCRYPT) === 0 ||
     part.split(/\W/).some((word) => DIGEST.test(word));
   const salted = generated.find(({ name, random }) => names.has(name) && random.some(isOpaque));
-  if (lost !== undefined && salted !== undefined)
-    throw conflict(salted.name, `it may be derived from a new value of ${lost.path.join('.')}`);
+  if (lost === undefined || salted === undefined) return;
+  const cause = `it may be derived from a new value of ${lost.path.join('.')}`;
+  throw conflict(salted.name, `${cause}; remove that value if the chart does not use it`);
 }

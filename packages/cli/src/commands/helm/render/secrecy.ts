@@ -14,6 +14,8 @@ const HARMLESS = new RegExp(
     'protocol|scheme|provider|driver|class|policy|algorithm|enabled|length|size|timeout|ttl|' +
     'version|tag|crt|cert|certificate|ca|pub|public key|cluster id|client id))s?$',
 );
+/** Keys of a map of users or tokens that are settings, not names. */
+const USER_SETTING = /\b(?:role|theme|issuer|audience|lifetime|expiry)$/;
 /** Values that name a Secret or one of its keys. */
 const REFERENCE = /existing|\bref\b|secret keys |pull secrets|(?:password|user|name|token) key$/;
 const CREDENTIAL = /PRIVATE KEY-----|:\/\/[^\s/:@]*:[^\s/@$]+@/;
@@ -45,7 +47,8 @@ export function isHarmless(path: Path, text: string): boolean {
 export function isSensitive(path: Path, text: string): boolean {
   if (CREDENTIAL.test(text)) return true;
   const isReference = REFERENCE.test(wordsOf(path.join('.')));
-  const isNamed = SENSITIVE.test(lastOf(path)) || isKeyedByUser(path);
+  const isNamed =
+    SENSITIVE.test(lastOf(path)) || (isKeyedByUser(path) && !USER_SETTING.test(lastOf(path)));
   return isNamed && !isHarmless(path, text) && !isReference;
 }
 
