@@ -366,6 +366,7 @@ function commonSettings(
     network: values.network,
     containerRuntime: options.containerRuntime ?? values.containerRuntime,
     strict: options.strict === true,
+    areClaimsReported: options.claims !== undefined,
     mesh: options.mesh === true,
     attestsGpus: values.gpus !== undefined,
     application: options.application,

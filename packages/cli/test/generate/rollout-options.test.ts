@@ -11,6 +11,7 @@ import {
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { GenerateOptions } from '../../src/generator/generate.ts';
 import { objectsIn } from '../../src/kubernetes/objects.ts';
+import { VALUES } from '../../testing/reference-values.ts';
 import { deployment, GenerateFixture, IMAGE } from '../support/generate-fixture.ts';
 
 type Options = Partial<GenerateOptions>;
@@ -217,6 +218,16 @@ describe('claims (I16)', () => {
     const allowed = await fixture.forRollout(text, history(live, { allowLostWrites: true }));
     expect(allowed.encryptedClaims).toEqual([]);
     expect(allowed.notes).toMatch(new RegExp(`loses its writes.*${reason}`));
+  });
+
+  it('warns of no lost writes in simulation if real hardware would encrypt the claim', async () => {
+    const simulated = { secretName: 'witan-simulated-tee', runtimeClassName: 'kata-simulated' };
+    const referenceValues = await fixture.write('simulated.json', { ...VALUES, simulated });
+    const notesWith = async (options: object): Promise<string> =>
+      (await fixture.forRollout(user() + claim(), { referenceValues, ...options })).notes;
+    expect(await notesWith(history())).toContain('On real hardware it will be encrypted');
+    expect(await notesWith(history())).not.toContain('are lost');
+    expect(await notesWith({})).toContain('writes to volume data are lost');
   });
 
   it('leaves a read-only claim alone, unless it was encrypted', async () => {

@@ -92,6 +92,8 @@ export interface InjectionSettings {
   readonly mesh?: boolean;
   /** Turns on encrypted logs: public keys, as DER SubjectPublicKeyInfo in base64. */
   readonly logReaders?: readonly string[] | undefined;
+  /** Whether `encryptClaims` has already reported each volume that is not encrypted. */
+  readonly areClaimsReported?: boolean;
   /** Held Secrets that are not in the files. */
   readonly externalSecrets?: readonly HeldKeys[] | undefined;
   /** Identifies each held value without revealing it, so that a new value gives new pods. */

@@ -28,7 +28,8 @@ const TEMPORARY: readonly string[] = [
 
 /** Only warns. */
 export const lostWrites: Injector = {
-  summarize({ spec, warnings }) {
+  summarize({ spec, settings, warnings }) {
+    if (settings.areClaimsReported === true) return {};
     warnings.push(...lostWritesOf(spec.value).map(describeLostWrites));
     return {};
   },
