@@ -30,6 +30,8 @@ export interface Settings {
   readonly once: boolean;
   /** Whether to write the launcher for containers with hidden output. */
   readonly launcher: boolean;
+  /** Outside the mesh, whether to close the evidence service to the pod's applications. */
+  readonly blocksEvidencePort: boolean;
   /** Whether to run as the volume sidecar instead of fetching credentials. */
   readonly volumes: boolean;
   /** Whether to run as the log sidecar. */
@@ -78,6 +80,8 @@ SECONDS is a number, or a duration such as 5m.
   --once                try once instead of waiting until the cluster accepts this pod
   --launcher            also write the launchers, which check /etc/hosts or discard output
                         before they run a program (WITAN_LAUNCHER=true)
+  --block-evidence-port outside the mesh: close the guest's evidence service on port 8006 to
+                        the pod's applications; needs root and NET_ADMIN
   --renew               keep running and renew the files (WITAN_RENEW=true)
   --renew-only          wait until another initializer has succeeded, then keep running and
                         renew its files (WITAN_RENEW=only)
@@ -126,6 +130,7 @@ const OPTIONS = {
   timeout: { type: 'string', variable: 'WITAN_TIMEOUT' },
   once: { type: 'boolean' },
   launcher: { type: 'boolean', variable: 'WITAN_LAUNCHER' },
+  'block-evidence-port': { type: 'boolean' },
   volumes: { type: 'boolean', variable: 'WITAN_VOLUMES' },
   logs: { type: 'boolean', variable: 'WITAN_LOGS' },
   renew: { type: 'boolean' },
@@ -163,6 +168,7 @@ export function parseSettings(
     timeoutMs: readTimeout(values.timeout),
     once: values.once ?? false,
     launcher: values.launcher ?? false,
+    blocksEvidencePort: values['block-evidence-port'] ?? false,
     volumes: values.volumes ?? false,
     logs: values.logs ?? false,
     waitFor: values['wait-for'] ?? [],

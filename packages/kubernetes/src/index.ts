@@ -1,6 +1,7 @@
 /** Reads Kubernetes deployments, derives policies and initdata, and adds the initializer. */
 export {
   coordinatorProblems,
+  keepsEvidenceFirewall,
   unmetConditions,
   usesOfVolume,
   type UnmetConditions,

@@ -1,4 +1,5 @@
 /** What `generate` does with a pod of the class kata-remote. */
+import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readInitdata } from '@witan/manifest';
 import { expect, it } from 'vitest';
@@ -70,7 +71,7 @@ it("refuses initdata that does not fit into Azure's user data", () => {
 
 it('closes the evidence port, unless the owner opens it', () => {
   const isBlocked = (yaml: string) =>
-    textsOf(yaml).get('witan.json')?.includes('blocksEvidencePort');
+    policyOf(yaml).containers['witan-initializer']?.arguments.includes('--block-evidence-port');
   const key = 'witan.dev/block-evidence-port';
   const pods = [
     peerPod(),
@@ -89,6 +90,10 @@ it('closes the evidence port, unless the owner opens it', () => {
   );
   const inGroup = '    securityContext: {runAsUser: 7, runAsGroup: 15006}\n';
   expect(() => textsOf(peerPod(inGroup))).toThrow(advising('15006'));
-  const edited = { pod: policyOf(pod(inGroup)), settings: { blocksEvidencePort: true }, spec: {} };
-  expect(unmetConditions(edited).evidencePort).toHaveLength(1);
+  const open = policyOf(peerPod(inGroup, `${key}: "false"`));
+  const initializer = policyOf(peerPod()).containers['witan-initializer'];
+  assert(initializer !== undefined);
+  const edited = { ...open, containers: { ...open.containers, 'witan-initializer': initializer } };
+  const unmet = [open, edited].map((one) => unmetConditions({ pod: one, settings: {}, spec: {} }));
+  expect(unmet.map(({ evidencePort }) => evidencePort.length)).toEqual([0, 1]);
 });

@@ -3,10 +3,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type * as Cli from '@witan/cli';
-import type { Deployment } from '@witan/devcluster';
+import { runInitializer, type Deployment } from '@witan/devcluster';
 import type { ProgramSpec } from '@witan/tee-sim';
 import { skipUnless } from '@witan/testkit/needs';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { BLOCK_EVIDENCE_PORT } from '../../../packages/kubernetes/src/objects/names.ts';
 import { deploy, runWitan } from '../../support/deployment.ts';
 import { hasCommit, releasedProgram } from '../../support/release.ts';
 
@@ -62,6 +63,21 @@ async function startPod(program: ProgramSpec | string): Promise<void> {
 async function logs(text: string): Promise<void> {
   await vi.waitFor(() => expect(read('pod.log')).toContain(text), WAIT);
 }
+
+it('starts no pod of 0.3.0 that should close the evidence port', needed, async () => {
+  deployment = await deploy(directory, { slotCount: 1 });
+  const { cluster } = deployment;
+  const { exit, log } = await runInitializer(cluster, {
+    name: 'old',
+    program: await releasedProgram(RELEASE, path('release'), 'initializer'),
+    initdata: await deployment.initdata('orders'),
+    args: ['--once', BLOCK_EVIDENCE_PORT],
+    endpoints: cluster.endpoints,
+    output: path('pod'),
+  });
+  expect(log).toMatch(/INITIALIZER_USAGE.*--block-evidence-port/s);
+  expect(exit.exitCode).toBe(2);
+});
 
 it('stops a seed rotation that would strand a pod of 0.3.0 (I14)', needed, async () => {
   deployment = await deploy(directory);

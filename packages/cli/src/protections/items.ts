@@ -7,8 +7,8 @@ import {
   describeLostWrites,
   hostInputsOf,
   INITIALIZER_NAME,
-  isOwnContainer,
   isPinned,
+  keepsEvidenceFirewall,
   lostWritesOf,
   measuredSecretKeys,
   SANDBOX,
@@ -49,14 +49,9 @@ export function missingFor(problems: readonly string[] = [], loss: string): read
  */
 export function evidencePortOf(document: Initdata | undefined): readonly Statement[] {
   if (document === undefined || isObject(document.settings['mesh'])) return [];
-  const hasRule = document.settings['blocksEvidencePort'] === true;
-  const isRemovable = Object.entries(currentPod(document)?.containers ?? {}).some(
-    ([name, { capabilities }]) => !isOwnContainer({ name }) && capabilities.includes('NET_ADMIN'),
-  );
-  if (hasRule && !isRemovable && isInPlace(document, 'evidencePort'))
-    return [
-      ['ok', 'an initializer of 0.4.0 or later closes the evidence port 8006 to applications'],
-    ];
+  const pod = currentPod(document);
+  if (pod !== undefined && keepsEvidenceFirewall(pod) && isInPlace(document, 'evidencePort'))
+    return [['ok', 'the initializer closes the evidence port 8006 to applications']];
   const risk =
     'its programs can get the guest’s evidence on port 8006, ' +
     'so a server-side request forgery reveals the pod’s secrets';

@@ -37,7 +37,7 @@ export async function preparePod(invocation: Invocation): Promise<WorkloadInitda
   const { settings, profile, contentDirectories } = invocation;
   const initdata = await loadInitdata(invocation);
   if (initdata.mesh !== undefined) loadFirewall(initdata.mesh, profile === 'production');
-  else if (initdata.blocksEvidencePort) blockEvidencePort();
+  else if (settings.blocksEvidencePort) blockEvidencePort();
   const access = { modes: initdata.modes, group: settings.outputGroup };
   await copyChecked(initdata.contents, contentDirectories, access);
   return initdata;

@@ -45,8 +45,6 @@ export interface WorkloadInitdata extends ClusterBinding {
   /** Whether the pod is a StatefulSet member whose certificate records its ordinal. */
   readonly hasOrdinal: boolean;
   readonly isPeerPod: boolean;
-  /** Set if a pod outside the mesh closes the evidence service to its applications. */
-  readonly blocksEvidencePort?: true;
   /** Number of attested GPUs; absent for none. */
   readonly gpus?: number;
   /** The expected contents of volumes. */
@@ -105,7 +103,6 @@ export function parseWorkloadInitdata(bytes: Uint8Array): WorkloadInitdata {
     mesh: mesh && readMeshSettings(mesh),
     hasOrdinal: settings.field('ordinals', false).boolean(),
     isPeerPod: settings.field('peerPod', false).boolean(),
-    ...(settings.field('blocksEvidencePort', false).boolean() && { blocksEvidencePort: true }),
     endpoints: endpoints.map(({ value }) => String(value)),
     coordinators,
     developmentRoots: [...developmentRootsOf(coordinators), ...roots.map((root) => root.string())],

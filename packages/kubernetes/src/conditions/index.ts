@@ -16,6 +16,7 @@ import { ownContainerProblems } from './own-containers.ts';
 import { startGateProblems } from './start-gate.ts';
 import { contentProblems, encryptedVolumeProblems } from './volumes.ts';
 
+export { keepsEvidenceFirewall } from './evidence-port.ts';
 export { coordinatorProblems } from './own-containers.ts';
 export { usesOfVolume } from './volumes.ts';
 

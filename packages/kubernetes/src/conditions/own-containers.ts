@@ -19,7 +19,7 @@ import {
 } from '../install/settings.ts';
 import { CONTAINER as COORDINATOR_NAME, DATA_DIRECTORY } from '../install/stateful-set.ts';
 import { COPIER_NAME, INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../objects/names.ts';
-import { LOGS_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
+import { BLOCK_EVIDENCE_PORT, LOGS_NAME, OUTPUT_PATH, OUTPUT_VOLUME } from '../objects/names.ts';
 import { PLATFORM_VARIABLE } from '../objects/peer-pods.ts';
 import { SANDBOX } from '../policy/document.ts';
 import type { ContainerPolicy, MountPolicy, PodPolicy } from '../policy/document.ts';
@@ -31,6 +31,8 @@ import type { Problems } from './condition.ts';
 /** What one of these containers may be given. */
 interface Role {
   readonly command: readonly string[];
+  /** An argument that may follow the command. */
+  readonly flag?: string;
   /** If set, the command runs here, and is followed by paths below this directory. */
   readonly directory?: string;
   /** Entries `NAME=value`. The first list is required, the second allowed. */
@@ -63,6 +65,7 @@ const ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
     INITIALIZER_NAME,
     {
       command: INITIALIZER,
+      flag: BLOCK_EVIDENCE_PORT,
       variables: [
         [...PATH, INITDATA, OUTPUT],
         [...COMMON, 'WITAN_LAUNCHER=true', `WITAN_WAIT_FOR=${SOCKET},${READY_FILE}`],
@@ -222,7 +225,9 @@ function hasCommand({ arguments: words, directory }: ContainerPolicy, role: Role
     typeof word === 'string' && posix.resolve(directory, word).startsWith(`${role.directory}/`);
   return (
     isDeepStrictEqual(words.slice(0, role.command.length), role.command) &&
-    words.slice(role.command.length).every((word) => directory === role.directory && isBelow(word))
+    words
+      .slice(role.command.length)
+      .every((word) => word === role.flag || (directory === role.directory && isBelow(word)))
   );
 }
 

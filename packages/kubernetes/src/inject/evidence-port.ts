@@ -4,6 +4,7 @@
  */
 import { annotation, type Annotation } from '../annotations.ts';
 import { asSwitch, invalid } from '../fields.ts';
+import { BLOCK_EVIDENCE_PORT, INITIALIZER_NAME } from '../objects/names.ts';
 import type { Injector, PodDraft } from './injector.ts';
 import { checkGroups, passFirewall } from './mesh.ts';
 import { runsRenewal } from './renewer.ts';
@@ -13,22 +14,24 @@ const BLOCK: Annotation<boolean> = annotation('witan.dev/block-evidence-port', a
 /** Runs before Witan's containers are added, because it makes them root. */
 export const evidencePort: Injector = {
   annotations: [BLOCK],
-  inject({ source, settings, measured, requested }: PodDraft): void {
-    if (source.isMeshed === true || settings.simulated !== undefined) return;
-    if (requested(BLOCK) ?? measured.peerPod) measured.blocksEvidencePort = true;
+  inject(pod: PodDraft): void {
+    if (pod.source.isMeshed === true || pod.settings.simulated !== undefined) return;
+    pod.blocksEvidencePort = pod.requested(BLOCK) ?? pod.measured.peerPod === true;
   },
 };
 
 /** Runs after they were added. */
 export const evidenceFirewall: Injector = {
   inject(pod: PodDraft): void {
-    if (!pod.measured.blocksEvidencePort) return;
+    if (pod.blocksEvidencePort !== true) return;
     for (const container of pod.applications) {
       checkGroups(pod, container);
       if (!runsRenewal(container)) continue;
       const found = { path: container.path, value: 'a container that requests evidence' };
       throw invalid(found, `Witan's own renewer, or ${BLOCK.key}: "false"`);
     }
-    passFirewall(pod);
+    for (const container of passFirewall(pod)) {
+      if (container.name === INITIALIZER_NAME) container.args = [BLOCK_EVIDENCE_PORT];
+    }
   },
 };

@@ -141,9 +141,9 @@ export interface PodDraft extends PodInput {
     /** Whether the certificate records the ordinal in the hostname. */
     ordinals?: true;
     peerPod?: true;
-    /** Outside the mesh, whether the initializer closes the evidence service to applications. */
-    blocksEvidencePort?: true;
   };
+  /** Outside the mesh, whether the initializer closes the evidence service to applications. */
+  blocksEvidencePort?: boolean;
   /** Further entries of the initdata, such as `cdh.toml`. */
   readonly guestFiles: Record<string, string>;
   /** Volumes whose contents stay under the host's control. */

@@ -36,7 +36,7 @@ export function initializerUser(pod: PodDraft): InitializerUser {
     applications.map((container) => inContext(container, name) ?? inContext(spec, name));
   const users = new Set(settingOf('runAsUser'));
   const allowsRoot = !settingOf('runAsNonRoot').every((value) => value === true);
-  const hasFirewall = source.isMeshed === true || pod.measured.blocksEvidencePort === true;
+  const hasFirewall = source.isMeshed === true || pod.blocksEvidencePort === true;
   const isRoot = hasFirewall || (needsRoot && allowsRoot);
   const [user] = users;
   const isOneUser = users.size === 1 && typeof user === 'number' && user > 0;

@@ -11,6 +11,12 @@ export const VOLUMES_NAME: string = 'witan-volumes';
 /** The sidecar that encrypts the other containers' output. */
 export const LOGS_NAME: string = 'witan-logs';
 
+/**
+ * Makes the initializer close the evidence port. It is an argument, because initializers before
+ * 0.4.0 exit on an unknown one, but ignore unknown variables and settings.
+ */
+export const BLOCK_EVIDENCE_PORT: string = '--block-evidence-port';
+
 /** Name of the volume with certificate, key and secrets. */
 export const OUTPUT_VOLUME: string = 'witan';
 /** Its mount path in every container. */
