@@ -9,7 +9,6 @@ export { RECORD_BYTES_MAX } from './frames.ts';
 export { journalFsAt, mountJournalFs } from './mounts.ts';
 export { nodeJournalFs } from './node-fs.ts';
 export { journalExists, openJournal } from './open.ts';
-export { dangerDiscardJournal } from './discard.ts';
 export type {
   DiskJournal,
   Journal,

@@ -46,7 +46,7 @@ export async function journalExists(
   }
 }
 
-export async function lockJournal(fs: JournalFs, directory: string): Promise<JournalLock> {
+async function lockJournal(fs: JournalFs, directory: string): Promise<JournalLock> {
   let lock: JournalLock | undefined;
   try {
     await fs.makeDirectory(directory);

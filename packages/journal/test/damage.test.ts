@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '@witan/core';
-import { JournalError, dangerDiscardJournal, type Recovered } from '@witan/journal';
+import { JournalError, type Recovered } from '@witan/journal';
 import { CrashFs, type DiskImage } from '@witan/journal/testing';
 import { MARK_FRAME_BYTES, markPayload, writeFrame } from '../src/frames.ts';
 import { readSegment, writeSegmentHeader } from '../src/segment.ts';
@@ -229,14 +229,6 @@ describe('a damaged journal', () => {
         code: 'JOURNAL_DAMAGED',
       });
     }
-  });
-
-  it('can be discarded', async () => {
-    const image = await smallImage(3);
-    const [path] = segmentOf(image);
-    const fs = new CrashFs(replaced(image, path, utf8('rubbish')));
-    await dangerDiscardJournal(DIRECTORY, fs);
-    expect((await open(fs)).recovered.records).toEqual([]);
   });
 });
 
