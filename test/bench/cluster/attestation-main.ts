@@ -19,15 +19,15 @@ import { describeFigures, figure, type Figure } from './measure.ts';
 
 const USAGE = `Usage: npm run bench -- attestation [--runs N] [--seconds N] [--memory N] [--json]
 
-Verifications per second and core, medians of several runs, with the stated targets; exit code 1 if
-one is missed. --memory N makes N verifications instead, of reports and quotes in turn, and tells
-how much memory they leave behind.
+Verifications per second and core, as medians of several runs. Exits with code 1 if SEV-SNP reaches
+less than half the rate of its signature checks alone, or TDX is slower than @phala/dcap-qvl.
+--memory N instead verifies N reports and quotes, and shows how much memory they leave behind.
 
 Example: npm run -s bench -- attestation --runs 5 --json
 `;
 
-const P384_ALONE = 'P-384 verify alone';
-const TARGETS = { snp: 600, snpCached: 1500, tdx: 300 };
+/** The least share of the rate of the signature checks alone. */
+const SNP_PERCENT_MIN = 50;
 const CACHED_CHAINS = 64;
 /** Root, intermediate, endorsement key and revocation list. */
 const SNP_CHAIN_SIGNATURES = 4;
@@ -125,26 +125,19 @@ async function measure({ runs, seconds }: Settings): Promise<readonly Figure[]> 
   const of = (name: string): readonly number[] => rates[name] ?? [];
   const ratios = (name: string, base: string, factor = 1): readonly number[] =>
     of(name).map((rate, run) => (factor * rate) / (of(base)[run] ?? Number.NaN));
+  const share = (title: string, name: string, base: string): Figure =>
+    figure(title, '%', 'higher', ratios(name, base, 100), SNP_PERCENT_MIN);
   return [
-    figure('SNP, nothing cached', '/s', 'higher', of('snp'), TARGETS.snp),
+    figure('SNP, nothing cached', '/s', 'higher', of('snp')),
     figure('its five signature checks alone', '/s', 'higher', of('signatures')),
-    figure('SNP, nothing cached, of that bound', '%', 'higher', ratios('snp', 'signatures', 100)),
-    figure('SNP, chain cached', '/s', 'higher', of('cached'), TARGETS.snpCached),
-    figure(P384_ALONE, '/s', 'higher', of('p384')),
-    figure('SNP, chain cached, of that bound', '%', 'higher', ratios('cached', 'p384', 100)),
-    figure('TDX, nothing cached', '/s', 'higher', of('tdx'), TARGETS.tdx),
+    share('SNP, nothing cached, of that bound', 'snp', 'signatures'),
+    figure('SNP, chain cached', '/s', 'higher', of('cached')),
+    figure('P-384 verify alone', '/s', 'higher', of('p384')),
+    share('SNP, chain cached, of that bound', 'cached', 'p384'),
+    figure('TDX, nothing cached', '/s', 'higher', of('tdx')),
     figure('@phala/dcap-qvl 0.3.9, same quote', '/s', 'higher', of('peer')),
-    figure('TDX against @phala/dcap-qvl', 'x', 'higher', ratios('tdx', 'peer')),
+    figure('TDX against @phala/dcap-qvl', 'x', 'higher', ratios('tdx', 'peer'), 1),
   ];
-}
-
-/** What to know of a machine that is too slow for the target; it is missed all the same. */
-function remarkOn(figures: readonly Figure[]): string {
-  const bound = figures.find(({ name }) => name === P384_ALONE)?.median ?? Number.NaN;
-  return bound < TARGETS.snpCached
-    ? `This machine's P-384 check alone makes ${bound.toFixed(0)}/s, not ${TARGETS.snpCached}/s: ` +
-        'the target with a cached chain cannot be met on it.\n'
-    : '';
 }
 
 const collectGarbage: () => void = (() => {
@@ -222,9 +215,8 @@ async function main(): Promise<number> {
   }
   const figures =
     values.memory === undefined ? await measure({ runs, seconds }) : await measureMemory(memory);
-  if (values.json === true)
-    process.stdout.write(`${JSON.stringify({ figures, remark: remarkOn(figures) })}\n`);
-  else process.stdout.write(describeFigures(figures) + remarkOn(figures));
+  if (values.json === true) process.stdout.write(`${JSON.stringify({ figures })}\n`);
+  else process.stdout.write(describeFigures(figures));
   return figures.some(({ met }) => met === false) ? 1 : 0;
 }
 

@@ -2,8 +2,6 @@
  * What `witan verify` costs at a cluster with a long history: time, bytes and memory at first
  * contact and of later runs. The replicas are attested servers over one state in memory, in this
  * process; the command line runs in a process of its own, through relays that count.
- *
- * Run it with `node scripts/setup.mjs test/bench/cluster/long-history-main.ts --help`.
  */
 import { spawn } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
@@ -22,7 +20,7 @@ import { Relay } from '../../../packages/devcluster/src/relay.ts';
 import { describeFigures, figure, type Figure } from './measure.ts';
 import { ageReplicas, agingState, MONTH, workloadsWith } from './history-ages.ts';
 
-const USAGE = `Usage: node scripts/setup.mjs FILE [options]   (this file)
+const USAGE = `Usage: npm run bench -- history [options]
 
   --manifests N   length of the history (10000)
   --owners N      owners, more than half of whom approve each manifest (50)
@@ -33,6 +31,8 @@ const USAGE = `Usage: node scripts/setup.mjs FILE [options]   (this file)
 
 Time, CPU time, transfer and peak memory of \`witan verify\` against three replicas: at first
 contact, once more with what was kept, and after ten more manifests.
+
+Example: npm run bench -- history --ages
 `;
 
 const REPLICAS = 3;
