@@ -36,9 +36,9 @@ export function noteClocks(context: CommandContext, clusterMs: number): void {
     offset === 0
       ? 'approvals of immediate changes last up to 30 days to allow for that. If one is rejected ' +
         `as expired or too long-lived, correct the clock, or set ${OFFSET}=${minutes}. An ` +
-        'unused approval can then stay valid until the next manifest update'
+        'unused approval can then stay valid until the next cluster-wide update'
       : `${OFFSET} moves approvals and withdrawals by ${offset / 60} minutes. To cancel an ` +
-        'approval after the clock is corrected, update the manifest';
+        'approval after the clock is corrected, update the manifest with --previous';
   context.printer.note(
     `This machine's clock is ${Math.abs(minutes)} minutes ${side} the cluster's: ${advice}.\n`,
   );

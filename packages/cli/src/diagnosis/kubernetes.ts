@@ -167,7 +167,8 @@ function policyFindings(policies: Listed): readonly Finding[] {
   const found =
     'no admission policy is enforced: a plain helm upgrade would remove Witan from a workload';
   const next =
-    'witan helm and witan deploy install it; for GitOps, see docs/deploy/admission-policy.md';
+    "run witan helm upgrade or witan deploy --application with an owner's key; for GitOps, see " +
+    'docs/deploy/admission-policy.md';
   return [{ check, state: 'warning', found, next }];
 }
 

@@ -179,7 +179,10 @@ describe('clocks that are far apart', () => {
     env = { WITAN_CLOCK_OFFSET_MINUTES: /OFFSET_MINUTES=(-?\d+)/.exec(stderr)?.[1] ?? '' };
     expect(await set('next.json', ...(await signApart('next.json')))).toMatchObject({ code: 0 });
     await desk.write('third.json', `${await desk.read('next.json')} `);
-    expect(await set('third.json', ...keys())).toMatchObject({ code: 0 });
+    const third = await set('third.json', ...keys());
+    expect(third).toMatchObject({ code: 0 });
+    // An update of one application would leave other approvals valid.
+    expect(third.stderr).toContain('update the manifest with --previous');
     expect(fixture.cluster.manifests).toHaveLength(3);
   });
 
@@ -195,7 +198,7 @@ describe('clocks that are far apart', () => {
     fixture.cluster.clockAheadMs = -600 * HOUR_MS;
     env = { WITAN_CLOCK_OFFSET_MINUTES: '-36000' };
     const said = await approve('next.json', ...keys().slice(0, 2), '--revoke');
-    expect(said.stdout).toContain('update the manifest to cancel');
+    expect(said.stdout).toContain('update the manifest with --previous to cancel');
   });
 
   it('take only an offset in minutes', async () => {

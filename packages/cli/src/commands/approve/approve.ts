@@ -329,7 +329,8 @@ function refuseEarlyCutoff(context: CommandContext, { expiresIn, attach }: Appro
   if (clockOffset(context) >= 0 || expiresIn !== undefined || attach !== undefined) return;
   const message =
     'with a negative clock offset, a withdrawal misses approvals that were signed without it; ' +
-    'update the manifest to cancel them all, or choose the cutoff with --expires-in';
+    'update the manifest with --previous to cancel them all, or choose the cutoff with ' +
+    '--expires-in';
   throw new CliError('CLI_USAGE', message);
 }
 
