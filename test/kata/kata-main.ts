@@ -5,6 +5,7 @@
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { CHARTS_DIRECTORY, PREPARE_IMAGES } from '../charts/sources.ts';
+import { onEmptyNode } from './empty-node.ts';
 import { findRelease, protocolsOf } from './release.ts';
 import { CACHE, exitWith, isolate, play, print, RUN_OPTIONS, RUN_USAGE } from './runner.ts';
 import { SCENARIOS } from './scenarios/index.ts';
@@ -64,7 +65,9 @@ async function main(): Promise<number> {
   const protocols = protocolsOf(release);
   const charts = { charts: resolve(values.charts), applications: values['only-charts'].split(',') };
   const rig = { release, protocols, cache: CACHE, directory: values.inside, record, ...charts };
-  const chosen = Object.entries(SCENARIOS).filter(([name]) => names.includes(name));
+  const chosen = Object.entries(SCENARIOS)
+    .filter(([name]) => names.includes(name))
+    .map(([name, scenario]) => [name, onEmptyNode(name, scenario)] as const);
   return await play(rig, chosen, values);
 }
 

@@ -106,5 +106,4 @@ export async function privateImagesScenario(rig: Rig): Promise<string | void> {
     await setLogin(owner, btoa('puller:wrong'));
     await failsWith(owner, /Not authorized/);
   });
-  await owner.cluster.remove(false);
 }

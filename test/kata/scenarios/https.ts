@@ -162,5 +162,4 @@ export async function httpsScenario(rig: Rig, tool: Tool): Promise<void> {
       JSON.stringify(found),
     );
   });
-  await owner.cluster.remove(false);
 }

@@ -92,5 +92,4 @@ export async function logsScenario(rig: Rig): Promise<void> {
     assert.deepEqual([...new Set(found.map(({ secret }) => secret))], ['shown']);
     return Promise.resolve();
   });
-  await owner.cluster.remove(false);
 }

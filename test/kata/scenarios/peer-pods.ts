@@ -163,6 +163,5 @@ export async function peerPodsScenario(rig: Rig): Promise<string | undefined> {
     assert.ok(isRefusal(forged), forged.message);
     assert.match(honest.message, /Is a directory|EISDIR/);
   });
-  await owner.cluster.kubectl('delete', 'namespace', NAMESPACE, '--wait=false');
   return undefined;
 }

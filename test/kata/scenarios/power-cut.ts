@@ -117,7 +117,6 @@ export async function powerCutScenario(rig: Rig): Promise<string | undefined> {
       assert.match(requests, REPLICAS.includes(pod) ? /^020000000000000029/ : /^$/, pod);
     }
     assert.ok(replies.length > 0 && replies.every(isRefusal), 'the policies refuse other mounts');
-    await owner.cluster.remove(false);
     return undefined;
   } finally {
     hypervisor.interceptor = () => undefined;

@@ -261,5 +261,4 @@ export async function secretUsesScenario(rig: Rig): Promise<void> {
   } finally {
     hypervisor.interceptor = () => undefined;
   }
-  await owner.cluster.remove(false);
 }

@@ -158,13 +158,14 @@ export async function checkProtection(owner: Owner, guests: readonly PodGuest[])
 }
 
 export async function shopScenario(rig: Rig): Promise<void> {
+  const { hypervisor } = await clusterOf(rig);
+  const earlier = hypervisor.guests.length;
   const owner = await deployShop(rig);
   const { cluster } = owner;
-  const { hypervisor } = await clusterOf(rig);
   owner.write('root.pem', await owner.ask(['root-ca']));
   const first = await step('an order crossed the mesh', () => order(owner, FIRST_KEY));
   await step('unlisted calls and exec were refused', () =>
-    checkProtection(owner, hypervisor.guests),
+    checkProtection(owner, hypervisor.guests.slice(earlier)),
   );
   await recordPod(rig, owner, 'orders-0', 'go/meshed-orders');
   const before = await leaderOf(owner);
