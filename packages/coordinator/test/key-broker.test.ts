@@ -8,7 +8,7 @@ import type { ValidatedManifest } from '@witan/manifest';
 import { configIdOf } from '@witan/tee-sim';
 import { attest, challenge, release, TICKET_MS } from '../src/key-broker/broker.ts';
 import { BrokerCertificate } from '../src/key-broker/certificate.ts';
-import { parseAuth } from '../src/key-broker/messages.ts';
+import { parseAttest, parseAuth } from '../src/key-broker/messages.ts';
 import type { ServiceContext } from '../src/services/context.ts';
 import {
   digestOf,
@@ -152,6 +152,18 @@ it('refuses malformed evidence like any other (I10)', async () => {
     code: 'KEY_BROKER_EVIDENCE_REFUSED',
     cause: { message: expect.stringContaining('TDX_QUOTE_MALFORMED') as unknown },
   });
+});
+
+it('refuses an RSA key with an even modulus, to which nothing can be encrypted (I10)', () => {
+  const parse = (lastByte: number) => () => {
+    const n = Buffer.alloc(256, 0xff).fill(lastByte, 255).toString('base64url');
+    const key = { kty: 'RSA', alg: 'RSA-OAEP-256', n, e: 'AQAB' };
+    const evidence = { primary_evidence: { quote: 'AAAA' }, additional_evidence: '' };
+    const body = { 'runtime-data': { nonce: 'a', 'tee-pubkey': key }, 'tee-evidence': evidence };
+    return parseAttest(utf8(JSON.stringify(body)), 'tdx').key.kty;
+  };
+  expect(parse(0xfd)()).toBe('RSA');
+  expect(parse(0xfe)).toThrow(expect.objectContaining({ code: 'KEY_BROKER_REQUEST_INVALID' }));
 });
 
 it.each([

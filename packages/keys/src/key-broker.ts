@@ -5,6 +5,7 @@
 import { createCipheriv, createPublicKey, randomBytes, type KeyObject } from 'node:crypto';
 import type { JWTPayload } from 'jose';
 import { fromBase64Url, fromUtf8, inKeyOrder, toBase64Url, utf8, type Secret } from '@witan/core';
+import { isRsaRecipient } from './rsa-recipient.ts';
 
 /** A `challenge` holds a nonce. A `token` holds the result of an appraisal. */
 export type TicketKind = 'challenge' | 'token';
@@ -62,10 +63,7 @@ export function importGuestKey(jwk: GuestJwk): KeyObject | undefined {
   } catch {
     return undefined;
   }
-  if (jwk.kty === 'EC') return key;
-  const { modulusLength = 0, publicExponent } = key.asymmetricKeyDetails ?? {};
-  const isUsable = modulusLength >= RSA_BITS_MIN && modulusLength <= RSA_BITS_MAX;
-  return isUsable && publicExponent === 65_537n ? key : undefined;
+  return jwk.kty === 'EC' || isRsaRecipient(key, RSA_BITS_MIN, RSA_BITS_MAX) ? key : undefined;
 }
 
 /** A JWE in the flattened JSON serialization (RFC 7516 section 7.2.2). */

@@ -1,4 +1,5 @@
 /** Shares as files, and checking them without a cluster. */
+import { createPublicKey } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { Secret, clusterId, utf8 } from '@witan/core';
 import {
@@ -176,6 +177,17 @@ describe('keys of owners who hold shares', () => {
       'MCowBQYDK2VwAyEAGb9ECWmEzf6FQbrBZ9w7lshQhqowtrbLDFw4rXAxZuE=\n' +
       '-----END PUBLIC KEY-----\n';
     expect(() => loadShareOwnerPublicKey(ed25519)).toThrow(
+      code('KEYS_SHARE_OWNER_KEY_UNSUPPORTED'),
+    );
+  });
+
+  it.each([
+    ['an even modulus', 0xfe, 'AQAB'],
+    ['the exponent 1, which encrypts nothing', 0xfd, 'AQ'],
+  ])('are refused with %s', (_name, lastByte, e) => {
+    const n = Buffer.alloc(384, 0xff).fill(lastByte, 383).toString('base64url');
+    const key = createPublicKey({ key: { kty: 'RSA', n, e }, format: 'jwk' });
+    expect(() => loadShareOwnerPublicKey(key.export({ type: 'spki', format: 'pem' }))).toThrow(
       code('KEYS_SHARE_OWNER_KEY_UNSUPPORTED'),
     );
   });

@@ -17,7 +17,7 @@ export interface LogOptions {
   readonly logReaderKeys?: readonly string[];
 }
 
-const KEY_TYPES = 'a P-256, P-384 or RSA key of 3072 to 8192 bits';
+const KEY_TYPES = 'a P-256 or P-384 key, or an intact RSA key of 3072 to 8192 bits with e = 65537';
 
 /** The keys of `--log-reader`. @throws CliError CLI_USAGE, CLI_FILE_UNREADABLE; KeysError */
 export async function namedReaders(options: LogOptions): Promise<readonly string[]> {

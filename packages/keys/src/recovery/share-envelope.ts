@@ -6,6 +6,7 @@
  */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { KeysError } from '../errors.ts';
+import { isRsaRecipient } from '../rsa-recipient.ts';
 import { commitmentOf, encodeShare, type RecoveryShare } from './share.ts';
 
 /** The type that the protected header of every share names. */
@@ -61,15 +62,14 @@ function importOwnerKey(publicKey: Uint8Array): KeyObject {
 export function shareAlgorithmOf(key: KeyObject): KeyAlgorithm {
   const { namedCurve, modulusLength } = key.asymmetricKeyDetails ?? {};
   if (key.asymmetricKeyType === 'ec' && CURVES.includes(namedCurve)) return 'ECDH-ES+A256KW';
-  const bits = modulusLength ?? 0;
-  const isRsa = key.asymmetricKeyType === 'rsa';
-  if (isRsa && bits >= RSA_BITS_MIN && bits <= RSA_BITS_MAX) return 'RSA-OAEP-256';
-  throw unsupported(`${String(key.asymmetricKeyType)} ${namedCurve ?? (isRsa ? bits : '')}`.trim());
+  if (isRsaRecipient(key, RSA_BITS_MIN, RSA_BITS_MAX)) return 'RSA-OAEP-256';
+  throw unsupported(`${String(key.asymmetricKeyType)} ${namedCurve ?? modulusLength ?? ''}`.trim());
 }
 
 function unsupported(found: string, cause?: unknown): KeysError {
+  const expected = 'P-256, P-384, or RSA with an odd modulus of 3072 to 8192 bits and e = 65537';
   return new KeysError('KEYS_SHARE_OWNER_KEY_UNSUPPORTED', {
-    fields: { expected: 'RSA of 3072 to 8192 bits, P-256 or P-384', found },
+    fields: { expected, found },
     ...(cause === undefined ? {} : { cause }),
   });
 }
