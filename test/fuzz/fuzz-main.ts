@@ -5,20 +5,7 @@
  */
 import { fuzzAll as fuzzEvidence } from './attestation/run.ts';
 import { fuzzAll } from './client/run.ts';
-import { dnsTargets } from './dns.ts';
-import { logTargets } from './logs.ts';
-import { crlPatchTargets } from './crl-patches.ts';
-import { meshTargets } from './mesh.ts';
-import { azureTargets } from './azure.ts';
-import { gpuTargets } from './gpus.ts';
-import { tokenTargets } from './tokens.ts';
-import { keyBrokerTargets } from './key-broker.ts';
-import { imageTargets } from './images.ts';
-import { policyTargets } from './policies.ts';
-import { kataTargets } from './kata.ts';
-import { backupTargets } from './backups.ts';
-import { secretTargets } from './secrets.ts';
-import { volumeTargets } from './volumes.ts';
+import { moreTargets } from './targets.ts';
 import { parseCommandLine } from '../support/command-line.ts';
 
 const USAGE = `Usage: npm run fuzz -- [--runs N] [--only TARGET]… [--seed N] [--json]
@@ -53,22 +40,7 @@ async function main(): Promise<number> {
     return 2;
   }
   const { only } = values;
-  const more = [
-    ...imageTargets(),
-    ...policyTargets(),
-    ...kataTargets(),
-    ...dnsTargets(),
-    ...logTargets(),
-    ...crlPatchTargets(),
-    ...meshTargets(),
-    ...tokenTargets(),
-    ...keyBrokerTargets(),
-    ...volumeTargets(),
-    ...secretTargets(),
-    ...backupTargets(),
-    ...gpuTargets(),
-    ...azureTargets(),
-  ];
+  const more = moreTargets();
   const results = [...fuzzEvidence(runs, seed, only), ...(await fuzzAll(runs, seed, only, more))];
   const lines = results.map(({ target, problem, accepted, runs: tried }) => ({
     good: problem === undefined && accepted > 0,
