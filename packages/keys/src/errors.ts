@@ -44,7 +44,7 @@ const ERRORS = {
   KEYS_SHARE_NOT_FOR_KEY:
     "the share cannot be decrypted with this key; use its owner's key, or another copy if the share was altered",
   KEYS_SHARE_OWNER_KEY_UNSUPPORTED:
-    'this key type cannot receive a share; use RSA of at least 3072 bits, P-256 or P-384',
+    'this key type cannot receive a share; use P-256, P-384, or RSA of at least 3072 bits with e = 65537',
   KEYS_SHARE_WRONG_CLUSTER:
     'the recovery share belongs to another cluster; check the endpoint, or download your share with witan share get',
   KEYS_SHARE_WRONG_RESHARING:

@@ -188,7 +188,12 @@ describe('keys of owners who hold shares', () => {
     const n = Buffer.alloc(384, 0xff).fill(lastByte, 383).toString('base64url');
     const key = createPublicKey({ key: { kty: 'RSA', n, e }, format: 'jwk' });
     expect(() => loadShareOwnerPublicKey(key.export({ type: 'spki', format: 'pem' }))).toThrow(
-      code('KEYS_SHARE_OWNER_KEY_UNSUPPORTED'),
+      expect.objectContaining({
+        code: 'KEYS_SHARE_OWNER_KEY_UNSUPPORTED',
+        fields: expect.objectContaining({
+          found: `rsa 3072, e = ${key.asymmetricKeyDetails?.publicExponent}`,
+        }) as unknown,
+      }),
     );
   });
 });

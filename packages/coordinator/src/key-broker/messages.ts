@@ -96,7 +96,8 @@ function readKey(field: JsonField): GuestJwk {
       : { kty: 'RSA', alg: oneOf(alg, ['RSA-OAEP-256']), n: number('n'), e: number('e') };
   jwk.only(Object.keys(key));
   if (importGuestKey(key) !== undefined) return key;
-  throw field.invalid('a point on the curve, or an RSA key of 2048 to 4096 bits', 'another key');
+  const expected = 'a point on the curve, or an odd RSA modulus of 2048 to 4096 bits and e = 65537';
+  throw field.invalid(expected, 'another key');
 }
 
 function readSnp(field: JsonField): Evidence {

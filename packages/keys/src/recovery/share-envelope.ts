@@ -60,10 +60,11 @@ function importOwnerKey(publicKey: Uint8Array): KeyObject {
  * The JWE key management algorithm for a key. @throws KeysError KEYS_SHARE_OWNER_KEY_UNSUPPORTED
  */
 export function shareAlgorithmOf(key: KeyObject): KeyAlgorithm {
-  const { namedCurve, modulusLength } = key.asymmetricKeyDetails ?? {};
+  const { namedCurve = '', modulusLength, publicExponent } = key.asymmetricKeyDetails ?? {};
   if (key.asymmetricKeyType === 'ec' && CURVES.includes(namedCurve)) return 'ECDH-ES+A256KW';
   if (isRsaRecipient(key, RSA_BITS_MIN, RSA_BITS_MAX)) return 'RSA-OAEP-256';
-  throw unsupported(`${String(key.asymmetricKeyType)} ${namedCurve ?? modulusLength ?? ''}`.trim());
+  const size = modulusLength === undefined ? namedCurve : `${modulusLength}, e = ${publicExponent}`;
+  throw unsupported(`${String(key.asymmetricKeyType)} ${size}`.trim());
 }
 
 function unsupported(found: string, cause?: unknown): KeysError {
