@@ -59,6 +59,7 @@ SECONDS is a number, or a duration such as 5m.
   --key-broker HOST:PORT serve the key broker (KBS) protocol     (WITAN_KEY_BROKER, default off)
   --stop-wait SECONDS    wait before a stop until it is safe     (WITAN_STOP_WAIT, default 0)
   --restore-backup ID    accept this backup without a signature  (WITAN_RESTORE_BACKUP)
+                         as ID:TOKEN, only from an upload with that token
   --log-level LEVEL      debug, info, warn or error              (WITAN_LOG_LEVEL, default info)
   --help                 show this text
 
