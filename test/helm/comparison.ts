@@ -6,6 +6,7 @@ import {
   GeneratedValues,
   isIntended,
   optionForIgnored,
+  withHookPassword,
   withSharedPassword,
   type Difference,
 } from './differences.ts';
@@ -110,7 +111,8 @@ export class Comparison {
       return [`the step is wrong: plain Helm ${helm.ok ? 'succeeded' : `failed: ${helm.stderr}`}`];
     }
     if (helm.ok !== witan.ok) return [`only ${witan.ok ? 'Helm' : 'Witan'} failed`];
-    const differences = differencesOf(withSharedPassword(helm.snapshot, step), witan.snapshot)
+    const expected = withHookPassword(withSharedPassword(helm.snapshot, step), step, witan.stderr);
+    const differences = differencesOf(expected, witan.snapshot)
       .filter((one) => !(isManaged(step) && isIntended(one, witan.snapshot)))
       .filter((one) => !this.#generated.explains(one));
     return describe(differences, 'Helm', 'Witan');

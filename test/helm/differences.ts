@@ -94,6 +94,19 @@ export function withSharedPassword(helm: Snapshot, { unfinished }: Step): Snapsh
 }
 
 /**
+ * A `pre-upgrade` hook gets no password of a failed revision.
+ *
+ * @param stderr Witan's, which must warn about it
+ */
+export function withHookPassword(helm: Snapshot, step: Step, stderr: string): Snapshot {
+  const { deployedPassword } = step;
+  const place = [...helm.keys()].find((one) => /^pod Job\/\S+ app variable PASSWORD$/.test(one));
+  const isWarned = stderr.includes('Pre-upgrade hooks get the value of the last successful');
+  if (deployedPassword === undefined || place === undefined || !isWarned) return helm;
+  return new Map(helm).set(place, deployedPassword);
+}
+
+/**
  * After a failed upgrade, Helm can leave a workload behind that no later revision has. Witan no
  * longer accepts its pods, so only its existence is compared. So it is for the Job of a past hook.
  */

@@ -19,6 +19,8 @@ export interface Step {
   readonly kill?: 'before' | 'after';
   /** Set unless the step completes a revision of the shared Secret. See differences.ts. */
   readonly unfinished?: { readonly release: string; readonly lastPassword: string };
+  /** For a step with a `pre-upgrade` hook: the password of the deployed revision. */
+  readonly deployedPassword?: string;
   /** Values that Witan's API server must not have afterwards. */
   readonly held?: readonly string[];
 }
@@ -188,7 +190,9 @@ class Planner {
       ['--reuse-values', set(changes)],
       ['--reset-then-reuse-values', set(changes)],
     ]);
-    this.#add(name, ['upgrade', this.release, CHART, ...flags, ...more], step);
+    const deployedPassword = String(this.#values['password']);
+    const early = values['hook'] === 'pre-upgrade' && { deployedPassword };
+    this.#add(name, ['upgrade', this.release, CHART, ...flags, ...more], { ...step, ...early });
     return values;
   }
 

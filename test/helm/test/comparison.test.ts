@@ -1,7 +1,7 @@
 /** The comparison does not excuse faults. */
 import { describe, expect, it } from 'vitest';
 import { exposedBy } from '../comparison.ts';
-import { GeneratedValues, isIntended, optionForIgnored } from '../differences.ts';
+import { GeneratedValues, isIntended, optionForIgnored, withHookPassword } from '../differences.ts';
 import { seededSequence } from '../sequences.ts';
 
 const APP = 'StatefulSet/db spec.template.spec.containers[app]';
@@ -43,6 +43,15 @@ it('accepts a stop for an ignored password only if Helm has ignored it', () => {
   expect(optionForIgnored(error, side('old'), side('old'))).toBe('--keep-secret=shop/db');
   expect(optionForIgnored(error, side('old'), side('new'))).toBeUndefined();
   expect(optionForIgnored('secret=shop/db/password', side('old'), side('old'))).toBeUndefined();
+});
+
+it('expects the deployed password in a pre-upgrade hook only after a warning', () => {
+  const helm = new Map([['pod Job/db-hook app variable PASSWORD', 'failed']]);
+  const step = { name: 'upgrade', helm: [], deployedPassword: 'deployed' };
+  const warning = 'Pre-upgrade hooks get the value of the last successful revision.';
+  expect([...withHookPassword(helm, step, warning).values()]).toEqual(['deployed']);
+  expect(withHookPassword(helm, step, '')).toBe(helm);
+  expect(withHookPassword(helm, { name: 'post-upgrade', helm: [] }, warning)).toBe(helm);
 });
 
 it('reports a release that Witan does not protect', () => {

@@ -16,7 +16,6 @@ import { Problems } from '../../problems.ts';
 import { chooseHeld, isNamed, type Offer, type Recorded } from '../../revisions/held-values.ts';
 import { renderingOf, type RecordedRendering } from '../../revisions/rendering.ts';
 import type { NewRevision } from '../../revisions/store.ts';
-import { digestOf } from '../../rollout/old-pods.ts';
 import {
   generateRevision,
   isImportable,
@@ -26,6 +25,7 @@ import {
 import { generate, type GenerateOptions, type GenerateResult } from '../../generator/generate.ts';
 import { isOn } from './arguments.ts';
 import { checkRendered, checkReusedValues } from './deployer-record.ts';
+import { warningOnEarlyHooks, withoutEarlyHooks } from './early-hooks.ts';
 import { secretValuesIn } from './held.ts';
 import { refuseHiddenOptions } from './hidden-options.ts';
 import { digestOfInput, type Start } from './progress.ts';
@@ -288,31 +288,15 @@ function complete(
 ): Promise<NewRevision> {
   const { release, namespace } = request.job.helm;
   const revision = (request.start.history.at(-1)?.revision ?? 0) + 1;
+  const listed = withoutEarlyHooks(draft, objects);
+  const warning = warningOnEarlyHooks(draft, listed, request.revisions);
+  if (warning !== undefined) request.job.session.steps.noteOnce(warning);
   return withHelmRelease(
     request,
-    withoutEarlyHooks(draft, objects),
+    listed,
     { release, namespace, revision },
     { ...contents, releasesHeld: request.settings.holdSecrets === false },
   );
-}
-
-/**
- * A hook that runs before an upgrade finds the previous Secrets, unless those are hooks too. A pod
- * that its record does not list gets the current values, which are the same.
- */
-function withoutEarlyHooks(draft: NewRevision, objects: readonly KubeObject[]): NewRevision {
-  const early = objects.filter(({ metadata }) => {
-    const events = metadata.annotations?.['helm.sh/hook'] ?? '';
-    return /pre-(?:upgrade|rollback)/.test(events) && !/post-(?:upgrade|rollback)/.test(events);
-  });
-  const secrets = early
-    .filter(({ kind }) => kind === 'Secret')
-    .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
-  const digests = new Set(early.map(digestOf));
-  const pods = [...draft.pods].filter(
-    ([digest, names]) => !digests.has(digest) || names.some((name) => isNamed(name, secrets)),
-  );
-  return { ...draft, pods: new Map(pods) };
 }
 
 function notesOf(
