@@ -1,6 +1,6 @@
 /** The cluster under test as its owner works with it: through `witan` and kubectl alone. */
 import { until, type Kubernetes, type Owner } from '@witan/suite';
-import { loadLines, loadResultOf, type LoadResult } from './load.ts';
+import { measure, type LoadResult } from './load.ts';
 
 /** What the workloads print of what they hold, and of whom they talked to. */
 export interface WorkloadReport {
@@ -28,7 +28,7 @@ export class KubernetesFixture {
   /**
    * Does something to the cluster while the load asks for certificates.
    *
-   * @throws Error when a request failed, unless `mayFail`
+   * @throws Error when the load gets no certificate afterwards, or a request failed without `mayFail`
    */
   async during(name: string, body: () => Promise<void>, mayFail = false): Promise<void> {
     const startedMs = Date.now();
@@ -37,7 +37,7 @@ export class KubernetesFixture {
     const endedMs = Date.now();
     process.stdout.write(` ${((endedMs - startedMs) / 1000).toFixed(1)} s\n`);
     // At once: the next step may replace the pod that has the lines.
-    const seen = loadResultOf(await loadLines(this.cluster), { name, startedMs, endedMs });
+    const seen = await measure(this.cluster, { name, startedMs, endedMs });
     this.seen.push(seen);
     if (seen.failed > 0 && !mayFail) throw new Error(`${seen.failed} requests failed`);
   }

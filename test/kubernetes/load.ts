@@ -1,6 +1,6 @@
 /** What a workload that asks for certificates all the time saw: gaps and failures by phase. */
 import type { LoadLine } from '../../packages/devcluster/src/guests/load.ts';
-import type { Kubernetes } from '@witan/suite';
+import { until, type Kubernetes } from '@witan/suite';
 
 /** A stretch of time in which something was done to the cluster. Milliseconds since 1970. */
 export interface Phase {
@@ -21,14 +21,35 @@ export interface LoadResult {
 }
 
 /** Everything that the load has printed so far. */
-export async function loadLines(cluster: Kubernetes): Promise<readonly LoadLine[]> {
+export async function loadLines(
+  cluster: Pick<Kubernetes, 'kubectl'>,
+): Promise<readonly LoadLine[]> {
   const text = await cluster.kubectl('logs', 'load', '-c', 'load');
   const lines = text.split('\n').filter((line) => line.startsWith('{') && line.endsWith('}'));
   return lines.map((line) => JSON.parse(line) as LoadLine);
 }
 
+/**
+ * Waits for a certificate after the phase, because a load that has stopped reports no failures.
+ *
+ * @throws SuiteError SUITE_STEP_LATE
+ */
+export async function measure(
+  cluster: Pick<Kubernetes, 'kubectl'>,
+  phase: Phase,
+  timeoutMs: number = 60_000,
+): Promise<LoadResult> {
+  return await until(`a certificate for the load after "${phase.name}"`, timeoutMs, async () => {
+    const lines = await loadLines(cluster);
+    const isAlive = lines.some(
+      (line) => line.kind === 'acknowledged' && line.acknowledgedMs > phase.endedMs,
+    );
+    return isAlive && loadResultOf(lines, phase);
+  });
+}
+
 /** A request counts for the phase in which it was sent. */
-export function loadResultOf(lines: readonly LoadLine[], phase: Phase): LoadResult {
+function loadResultOf(lines: readonly LoadLine[], phase: Phase): LoadResult {
   const { name, startedMs, endedMs } = phase;
   const within = (ms: number): boolean => ms >= startedMs && ms <= endedMs;
   const failures = lines.filter((line) => line.kind === 'failed');

@@ -81,13 +81,7 @@ async function talk(fixture: KubernetesFixture): Promise<void> {
 
 /** By their names on the command line. */
 export const STEPS: Readonly<Record<string, Step>> = {
-  install: { ...plain(install), isNeeded: true },
-  forwarder: plain(async (fixture) => {
-    await fixture.during('asked through a forwarder', () => askThroughForwarder(fixture));
-  }),
-  reapply: plain(checkReapply),
-  chart: { run: checkChart },
-  'post-render': { run: checkPostRenderer },
+  // These run before the load starts, because `doctor` powers off a node that could have it.
   applications: {
     isAlone: true,
     run: async (fixture, settings) => {
@@ -102,6 +96,13 @@ export const STEPS: Readonly<Record<string, Step>> = {
     }),
     isAlone: true,
   },
+  install: { ...plain(install), isNeeded: true },
+  forwarder: plain(async (fixture) => {
+    await fixture.during('asked through a forwarder', () => askThroughForwarder(fixture));
+  }),
+  reapply: plain(checkReapply),
+  chart: { run: checkChart },
+  'post-render': { run: checkPostRenderer },
   deploy: plain(checkDeploy),
   secrets: plain(checkHeldSecrets),
   mesh: plain(checkMesh),
