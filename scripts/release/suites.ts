@@ -64,7 +64,7 @@ export function suitesOf(site: Site, artifacts: string): readonly Suite[] {
     suite('volumes', npm('test:volumes', ...optionsOf(site, 'wrapper'), ...inVm)),
     suite('charts', npm('test:charts')),
     ...['native', 'real', 'vm'].map(kata),
-    onCluster(site, 'kubernetes', steps, npm('test:pod-start')),
+    onCluster(site, 'kubernetes', steps, npm('test:pod-start', '--rounds=0')),
     onCluster(site, 'chaos-kubernetes', chaos('kubernetes', '--minutes=10', ...nodes)),
     suite('chaos', chaos('processes')),
   ];

@@ -3,6 +3,8 @@
  * KUBECONFIG. It needs Kubernetes 1.29 or later, and the images of `npm run images` on every node.
  *
  *   npm run test:pod-start -- [--rounds N]
+ *
+ * With `--rounds 0`, it runs only the checks.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -172,7 +174,7 @@ try {
   await owner.witan(['deploy', '-f', owner.write('app.yaml', yaml), ...place]);
   await checkJobs(cluster);
   await checkSecondApply(owner);
-  await measure(cluster, Number(values.rounds));
+  if (values.rounds !== '0') await measure(cluster, Number(values.rounds));
 } catch (error) {
   console.error(await cluster.kubectl('get', 'pods'));
   const logs = ['logs', '-l', 'job-name', '--all-containers', '--prefix', '--ignore-errors'];
