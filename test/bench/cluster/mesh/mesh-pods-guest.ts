@@ -180,6 +180,7 @@ async function arrivals(perSecond: number): Promise<never> {
 
 /** Prints the changes of one sidecar's connections. */
 class Connections {
+  readonly shared = SharedConnection && new SharedConnection();
   readonly #open = new Set<string>();
   #isWatched = false;
   #isHeld = false;
@@ -192,6 +193,8 @@ class Connections {
       // Deferred and cancelled calls keep their connection, and a failed handshake had none.
       const { reason = event.error.code } = event.error.fields;
       if (/^(OVERLOADED|CLIENT_ABORTED|CONNECT_|HANDSHAKE_|PEER_)/.test(String(reason))) return;
+      // A shared connection also survives a refusal, and a missed short deadline.
+      if (this.shared?.endpoint === event.endpoint) return;
       if (this.#open.delete(event.endpoint)) print('lost', Date.now(), event.endpoint);
     }
     this.#update();
@@ -220,7 +223,8 @@ async function startSidecar(
   [name, provider]: Guest = [workload, ownProvider],
 ): Promise<void> {
   const privateKey = newKey();
-  const [state, shared] = [new Connections(), SharedConnection && new SharedConnection()];
+  const state = new Connections();
+  const { shared } = state;
   const client = connect(provider, { onEvent: state.onEvent, ...(shared && { shared }) });
   const issue = async (kind: PodLine['kind']): Promise<CurrentCredentials> => {
     const sentMs = Date.now();
