@@ -28,7 +28,7 @@ export class KubernetesFixture {
   /**
    * Does something to the cluster while the load asks for certificates.
    *
-   * @throws Error when the load gets no certificate afterwards, or a request failed without `mayFail`
+   * @throws Error if no certificate follows, or a request failed without `mayFail`
    */
   async during(name: string, body: () => Promise<void>, mayFail = false): Promise<void> {
     const startedMs = Date.now();

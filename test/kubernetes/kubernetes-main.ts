@@ -26,7 +26,7 @@ const USAGE = `Usage: npm run test:kubernetes -- [options]
   --release DIR          the dist directory of an earlier release after npm run images; without
                          it the step \`release\` is skipped
   --leaders N            number of leader failures in the steps leaders and node (default 3)
-  --only STEP,...        only these steps, and install if they need it: ${Object.keys(STEPS).join(', ')}
+  --only STEP,...        only these steps, besides install: ${Object.keys(STEPS).join(', ')}
   --faults FAULT,...     only these faults in the step doctor: ${Object.keys(FAULTS).join(', ')}
   --namespace NAME       default witan-test; must not exist
   --keep                 leave everything running

@@ -43,6 +43,6 @@ export function warningOnEarlyHooks(
   if (changed.length === 0) return undefined;
   return (
     `Warning: a failed upgrade changed ${changed.join(', ')}. Pre-upgrade hooks get the value of ` +
-    'the last successful revision. If they cannot log in, run witan helm rollback before you upgrade.'
+    'the last successful revision. If they cannot log in, run witan helm rollback first.'
   );
 }
