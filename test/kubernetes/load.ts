@@ -39,17 +39,13 @@ export async function measure(
   phase: Phase,
   timeoutMs: number = 60_000,
 ): Promise<LoadResult> {
-  return await until(`a certificate for the load after "${phase.name}"`, timeoutMs, async () => {
-    const lines = await loadLines(cluster);
-    const isAlive = lines.some(
-      (line) => line.kind === 'acknowledged' && line.acknowledgedMs > phase.endedMs,
-    );
-    return isAlive && loadResultOf(lines, phase);
-  });
+  return await until(`a certificate for the load after "${phase.name}"`, timeoutMs, async () =>
+    loadResultOf(await loadLines(cluster), phase),
+  );
 }
 
-/** A request counts for the phase in which it was sent. */
-function loadResultOf(lines: readonly LoadLine[], phase: Phase): LoadResult {
+/** A request counts for the phase in which it was sent. Undefined until a certificate follows. */
+function loadResultOf(lines: readonly LoadLine[], phase: Phase): LoadResult | undefined {
   const { name, startedMs, endedMs } = phase;
   const within = (ms: number): boolean => ms >= startedMs && ms <= endedMs;
   const failures = lines.filter((line) => line.kind === 'failed');
@@ -61,7 +57,8 @@ function loadResultOf(lines: readonly LoadLine[], phase: Phase): LoadResult {
   const inside = acknowledged.filter(within);
   // The last before and the first behind it count too: a gap may reach over an end of the phase.
   const before = acknowledged.findLast((ms) => ms < startedMs) ?? startedMs;
-  const after = acknowledged.find((ms) => ms > endedMs) ?? endedMs;
+  const after = acknowledged.find((ms) => ms > endedMs);
+  if (after === undefined) return undefined;
   const times = [before, ...inside, after];
   const gaps = times.slice(1).map((ms, index) => ms - (times[index] ?? ms));
   return {
