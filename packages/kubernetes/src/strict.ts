@@ -5,7 +5,7 @@ import { asFields, field, optionalList, type Fields, type Located } from './fiel
 import type { PodDraft } from './inject/injector.ts';
 import { CHANGING, type HostVolume } from './inject/volumes/pinned-contents.ts';
 import { hostInputsOf, type HostInput } from './host-inputs.ts';
-import { lostWritesOf } from './inject/volumes/lost-writes.ts';
+import { lostWritesOf, podVolumeId } from './inject/volumes/lost-writes.ts';
 import { readPolicyRego } from './policy/rego.ts';
 
 /**
@@ -18,13 +18,18 @@ export function checkStrict(
   rego: string | undefined,
   accepted: ReadonlySet<string>,
 ): void {
-  const [lost] = lostWritesOf(pod.spec.value);
+  const written = lostWritesOf(pod.spec.value);
+  const { simulatedClaims = [] } = pod.settings;
+  const lost = written.find(
+    ({ volume }) => !simulatedClaims.includes(podVolumeId(pod.pod, volume)),
+  );
   if (lost !== undefined) {
     const expected = `a volume that keeps its data: ${lost.remedy}`;
     throw hostDecides(pod.spec.path, expected, `volume ${lost.volume}, whose writes are lost`);
   }
   refuseUnmeasured(pod.hostVolumes);
-  if (rego !== undefined) refuseHostInputs(rego, pod, accepted);
+  const simulated = written.map(({ volume }) => volume);
+  if (rego !== undefined) refuseHostInputs(rego, pod, new Set([...accepted, ...simulated]));
 }
 
 /**

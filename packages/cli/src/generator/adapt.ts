@@ -32,6 +32,7 @@ export interface Adapted {
   /** The held Secrets that are not in the files. */
   readonly externalSecrets: readonly HeldKeys[];
   readonly encryptedClaims: readonly string[];
+  readonly simulatedClaims: readonly string[];
   readonly kubernetesMinor: number | undefined;
   readonly warnings: readonly string[];
 }
@@ -67,6 +68,7 @@ export async function adapt(
     held: secretKeysIn(sources, namespace, () => undefined).filter(({ isHeld }) => isHeld),
     externalSecrets: external?.secrets ?? [],
     encryptedClaims: claims?.encrypted ?? [],
+    simulatedClaims: claims?.simulated ?? [],
     kubernetesMinor,
     warnings: [
       ...misspelled,

@@ -305,6 +305,7 @@ async function prepare(
     entrypoints: pinned.entrypoints,
     ...commonSettings(options, input),
     externalSecrets,
+    simulatedClaims: adapted.simulatedClaims,
     heldIds,
     logReaders,
     kubernetesMinor,

@@ -230,6 +230,24 @@ describe('claims (I16)', () => {
     expect(await notesWith({})).toContain('writes to volume data are lost');
   });
 
+  it.each([true, false])(
+    'passes --strict in simulation only if real hardware would encrypt the claim (policy: %s)',
+    async (policy) => {
+      const simulated = { secretName: 'witan-simulated-tee', runtimeClassName: 'kata-simulated' };
+      const referenceValues = await fixture.write('simulated.json', { ...VALUES, simulated });
+      const strict = { referenceValues, strict: true, policy };
+      expect(await refusal(user() + claim(), { ...strict, ...history() })).toBe('accepted');
+      const LOST = /volume data, whose writes are lost/;
+      expect(await refusal(user() + claim(), strict)).toMatch(LOST);
+      // The same volume name in another pod, with a claim that is not in the files.
+      const other = user({}, {}, 'other').replace(/(claimName"?: ?"?)data/, '$1unknown');
+      const both = await refusal(user() + claim() + other, { ...strict, ...history() });
+      expect(both).toMatch(LOST);
+      expect(both).toContain('Deployment other');
+      expect(both).not.toContain('Deployment web');
+    },
+  );
+
   it('leaves a read-only claim alone, unless it was encrypted', async () => {
     const text = user({ readOnly: true }) + claim();
     expect((await fixture.forRollout(text, history())).encryptedClaims).toEqual([]);
@@ -258,6 +276,7 @@ describe('claims (I16)', () => {
       expect(await encryptClaims(sources, settings, unexpected)).toEqual({
         sources,
         encrypted: [],
+        simulated: text.includes('stops') ? [] : ['Deployment/default/web/data'],
         warnings: [expect.stringContaining(`needs no annotation. On real hardware ${text}`)],
       });
     },

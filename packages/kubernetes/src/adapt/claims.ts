@@ -6,7 +6,7 @@ import { fieldsOf } from '@witan/core';
 import { fromEach, mapsAt, namedObjects } from '../objects/named.ts';
 import { clip, KubernetesError } from '../errors.ts';
 import { containersOf, objectsIn, type Fields } from '../fields.ts';
-import { lostWritesOf } from '../inject/volumes/lost-writes.ts';
+import { lostWritesOf, podVolumeId } from '../inject/volumes/lost-writes.ts';
 import { ENCRYPTED_VOLUMES } from '../inject/volumes/volume-claims.ts';
 import { claimsOf, type FindClaim } from '../objects/claims.ts';
 import { findPods, mapIn, textIn, type ConfidentialPod } from '../objects/pods.ts';
@@ -37,6 +37,8 @@ export interface EncryptedClaims {
   readonly sources: readonly Source[];
   /** `NAMESPACE/CLAIM`, or `NAMESPACE/TEMPLATE-STATEFULSET-*` for a claim template. */
   readonly encrypted: readonly string[];
+  /** In simulation, the volumes that real hardware would encrypt, as `podVolumeId` names them. */
+  readonly simulated: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -83,6 +85,9 @@ export async function encryptClaims(
   return {
     sources: withChanges(sources, changes),
     encrypted: [...new Set(ids)].toSorted(),
+    simulated: volumes
+      .filter((one) => settings.isSimulated && !one.isEncrypted && one.obstacle === undefined)
+      .map(({ pod, name }) => podVolumeId(pod, name)),
     warnings,
   };
 }

@@ -94,6 +94,8 @@ export interface InjectionSettings {
   readonly logReaders?: readonly string[] | undefined;
   /** Whether `encryptClaims` has already reported each volume that is not encrypted. */
   readonly areClaimsReported?: boolean;
+  /** `simulated` of `encryptClaims`. `--strict` treats these volumes as encrypted. */
+  readonly simulatedClaims?: readonly string[];
   /** Held Secrets that are not in the files. */
   readonly externalSecrets?: readonly HeldKeys[] | undefined;
   /** Identifies each held value without revealing it, so that a new value gives new pods. */

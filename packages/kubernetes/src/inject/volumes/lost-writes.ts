@@ -4,6 +4,7 @@
  */
 import { isObject } from '@witan/core';
 import { objectsIn, type Fields } from '../../fields.ts';
+import type { ConfidentialPod } from '../../objects/pods.ts';
 import { GUEST_PATHS } from '../../policy/container/mounts.ts';
 import type { Injector } from '../injector.ts';
 import { ENCRYPTED_VOLUMES } from './volume-claims.ts';
@@ -53,6 +54,10 @@ export function lostWritesOf(spec: Fields): readonly LostWrites[] {
     const remedy = type === 'persistentVolumeClaim' ? annotate : `use a claim and ${annotate}`;
     return [{ volume, remedy }];
   });
+}
+
+export function podVolumeId({ object, namespace, name }: ConfidentialPod, volume: string): string {
+  return `${object.kind}/${namespace}/${name}/${volume}`;
 }
 
 /** One sentence for warnings and for the list of protections. */
