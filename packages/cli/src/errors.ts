@@ -22,7 +22,8 @@ const FAILED_ERRORS = {
   CLI_HELM_FAILED: 'Helm failed; fix the error above, and rerun the command',
   CLI_HELM_RELEASE_TOO_LARGE:
     'the release is too large for Helm, which stores it in a Secret of at most 1 MiB, so nothing was signed; split the chart into several releases, or pass the output of helm template to witan deploy',
-  CLI_KUBECTL_FAILED: 'kubectl failed; check KUBECONFIG, and that kubectl get pods works',
+  CLI_KUBECTL_FAILED:
+    'kubectl failed; fix the error that it reports, or check KUBECONFIG if it cannot reach the cluster',
   CLI_MANIFEST_NOT_RETAINED:
     'the cluster keeps only its last 64 manifests, and this machine has no copy; run the command where that generation or the next one was set, or choose a later generation',
   CLI_NO_PODS:
