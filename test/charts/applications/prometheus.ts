@@ -53,7 +53,9 @@ export const prometheus: Application = {
   exceptions: { 'shop-prometheus-server': API_CLIENT },
   claim: 'every pod of the other charts was scraped at its address',
   check: async ({ client, applications }) => {
-    const fresh = `and on (pod) up == 1 and on (pod) timestamp(up) > ${Date.now() / 1000}`;
+    // After a restart, Prometheus returns the series of replaced pods for five more minutes.
+    const target = 'and on (pod, instance)';
+    const fresh = `${target} up == 1 ${target} timestamp(up) > ${Date.now() / 1000}`;
     const own = { query: 'up{job="prometheus"}', pods: 1 };
     for (const { metric: { query, pods } = own } of applications.values()) {
       const parameters = new URLSearchParams({ query: `(${query}) ${fresh}` });

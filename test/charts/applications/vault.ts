@@ -90,7 +90,7 @@ export const vault: Application = {
     },
   }),
   exceptions: { 'shop-vault': API_CLIENT },
-  metric: { query: 'max by (pod) (vault_core_unsealed) == 1', pods: 3 },
+  metric: { query: 'max by (pod, instance) (vault_core_unsealed) == 1', pods: 3 },
   claim: 'after the leader was deleted, vault-active led to another member with the data',
   check: async (shop) => {
     const { client, cluster } = shop;
