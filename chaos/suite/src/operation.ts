@@ -62,6 +62,8 @@ interface IssuedAnswer {
   readonly secrets: Readonly<Record<string, string>>;
   /** The manifest by which it was issued. */
   readonly generation: number;
+  /** Unix milliseconds. */
+  readonly notAfterMs: number;
 }
 
 /** What a call asked for. */

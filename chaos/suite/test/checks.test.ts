@@ -15,6 +15,7 @@ import type { Operation, Outcome } from '../src/operation.ts';
 
 const SERIAL = 'ab'.repeat(16);
 const OTHER = 'cd'.repeat(16);
+const NOT_AFTER_MS = Date.UTC(2030, 0);
 const SLOTS = ['witan-0', 'witan-1'];
 
 /** One call a second, each over before the next one begins. */
@@ -27,7 +28,8 @@ function ok<Answer>(answer: Answer): Outcome<Answer> {
 }
 
 function issue(at: number, workload: string, serial: string, generation: number): Operation {
-  const answer = { serial, root: 'root', secrets: { 'database.v1': 'hash' }, generation };
+  const secrets = { 'database.v1': 'hash' };
+  const answer = { serial, root: 'root', secrets, generation, notAfterMs: NOT_AFTER_MS };
   return { name: 'issue', ...called(at, workload), asked: { workload }, outcome: ok(answer) };
 }
 
@@ -92,6 +94,7 @@ function finalState(change: Partial<FinalState> = {}, last: Partial<LastAnswers>
     serials: new Set([SERIAL, OTHER]),
     revoked: new Set([SERIAL]),
     leaves: new Map([[SERIAL, 7]]),
+    revokedAsOfMs: NOT_AFTER_MS - 1,
   };
   const found = { files: 3, bytes: 1_000, secrets: 5, leaks: [] };
   const [first = '', second = ''] = SLOTS;
@@ -151,6 +154,11 @@ it('blames a certificate for whom it names, and not for the time of its leader',
   };
   expect(await brokenIn(refused('valid now'))).toEqual([]);
   expect(await brokenIn(refused('issued by CN=Witan root'))).toEqual(['floors']);
+});
+
+it('does not expect a revoked certificate in the list once it has expired', async () => {
+  const expired = finalState({}, { revoked: new Set(), revokedAsOfMs: NOT_AFTER_MS });
+  expect(await brokenIn(expired)).toEqual([]);
 });
 
 it('finds another root, and shows the two certificates', async () => {

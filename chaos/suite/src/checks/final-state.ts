@@ -15,8 +15,10 @@ export interface LastAnswers {
   readonly history: readonly KnownTransition[];
   /** Of the certificates that were acknowledged, those that it knows. */
   readonly serials: ReadonlySet<string>;
-  /** Of those, the ones that are revoked. */
+  /** Of those, the ones that are revoked, and had not expired at `revokedAsOfMs`. */
   readonly revoked: ReadonlySet<string>;
+  /** Unix milliseconds. */
+  readonly revokedAsOfMs: number;
   /** Places in the audit log, by serial number, of certificates for which clients had receipts. */
   readonly leaves: ReadonlyMap<string, number>;
 }

@@ -76,6 +76,7 @@ async function lastAnswers(
 ): Promise<LastAnswers> {
   const issued = operations.flatMap((one) => issuedBy(one)?.answer.serial ?? []);
   const { revoked } = await client.getRevocations();
+  const revokedAsOfMs = Date.now();
   const leaves = new Map<string, number>();
   for (const serial of receiptsOf(operations)) {
     leaves.set(serial, await leafOf(client, serial));
@@ -85,6 +86,7 @@ async function lastAnswers(
     history: await historyOf(client),
     serials: new Set((await client.getIdentities(issued)).map(({ serial }) => serial)),
     revoked: new Set(revoked.map(({ serial }) => serial)),
+    revokedAsOfMs,
     leaves,
   };
 }

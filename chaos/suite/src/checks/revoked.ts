@@ -27,7 +27,11 @@ export function checkRevoked({ operations, last }: FinalState): CheckResult {
       return CLAIM.isBroken(found, [operation]);
     }
     if (answer.generation > (generations.at(-1) ?? 0)) continue;
-    const lenient = last.find(({ revoked }) => !revoked.has(answer.serial));
+    // A leader whose clock is a day behind issues certificates that expire during the scenario.
+    const lenient = last.find(
+      ({ revoked, revokedAsOfMs }) =>
+        answer.notAfterMs > revokedAsOfMs && !revoked.has(answer.serial),
+    );
     if (lenient === undefined) continue;
     return CLAIM.isBroken(`${lenient.slot} does not list this certificate at the end`, [operation]);
   }

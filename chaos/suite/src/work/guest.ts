@@ -44,6 +44,7 @@ function answerOf(credentials: Credentials): Answers['issue'] {
     root: sha256(rootCertificate),
     secrets: Object.fromEntries([...secrets, ...imported]),
     generation,
+    notAfterMs: credentials.notAfter,
   };
 }
 
