@@ -73,6 +73,14 @@ it('says a plain line every half minute and one for each scenario', () => {
   ]);
 });
 
+it('reports no write gap for a drill, which measures none', () => {
+  const line = viewed([
+    BEGINS,
+    { kind: 'scenario-ends', report: { ...madeUpScenario(60), phases: [] } },
+  ]);
+  expect(line).toMatch(/✓ held .* calls\n$/);
+});
+
 it('stays in place on a terminal, and leaves one line for each scenario', () => {
   const terminal = { isTTY: true, columns: 100 };
   const text = viewed([...EVENTS, ENDS, BEGINS], terminal, { NO_COLOR: '1' });

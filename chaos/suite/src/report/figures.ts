@@ -37,7 +37,8 @@ export function phaseFigures(phases: readonly Phase[]): readonly PhaseFigures[] 
 /** What one line can say of a scenario. */
 export interface ScenarioFigures {
   readonly perSecond: number;
-  readonly writeGapMs: number;
+  /** Null for a drill, which has no phases. */
+  readonly writeGapMs: number | null;
   readonly wholeAfterMs: number | null;
 }
 
@@ -46,7 +47,7 @@ export function scenarioFigures(report: ScenarioReport): ScenarioFigures {
   const { phases, operations, durationMs } = report;
   return {
     perSecond: durationMs === 0 ? 0 : operations / (durationMs / 1_000),
-    writeGapMs: largest(phases.map(({ writeGapMs }) => writeGapMs)) ?? 0,
+    writeGapMs: largest(phases.map(({ writeGapMs }) => writeGapMs)),
     wholeAfterMs: largest(phases.flatMap(({ wholeAfterMs }) => wholeAfterMs ?? [])),
   };
 }

@@ -60,7 +60,7 @@ function overview(scenarios: readonly ScenarioReport[]): Markup {
     const { perSecond, writeGapMs, wholeAfterMs } = scenarioFigures(scenario);
     const figures = [
       wasPlayed ? count(perSecond) : '',
-      wasPlayed ? duration(writeGapMs) : '',
+      writeGapMs === null ? '' : duration(writeGapMs),
       wholeAfterMs === null ? '' : duration(wholeAfterMs),
     ];
     return markup`<tr><th scope="row"><a href="#${anchorOf(at + 1)}">${scenario.scenario}</a></th>\

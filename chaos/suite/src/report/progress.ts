@@ -108,7 +108,7 @@ export function ended(report: ScenarioReport): readonly string[] {
     duration(durationMs),
     counted(faults.length, 'fault'),
     counted(operations, 'call'),
-    `no write for ${duration(writeGapMs)}`,
+    ...(writeGapMs === null ? [] : [`no write for ${duration(writeGapMs)}`]),
     ...(wholeAfterMs === null ? [] : [`whole after ${duration(wholeAfterMs)}`]),
   ];
   const sign = verdict === 'held' ? '✓ held   ' : '✗ BROKEN ';
