@@ -1,4 +1,4 @@
-/** The first steps of one sequence of `npm run chaos -- --scenario operators`. */
+/** Short sequences of `npm run chaos -- --scenario operators`. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,10 +9,20 @@ import { planOf, playSequence } from '@witan/suite';
 const PLAN = planOf(194_968);
 const ACTIONS = PLAN.actions.slice(0, 6);
 
-it('keeps serving, and keeps what owners decided (I14, I15)', async ({ signal }) => {
+async function play(plan: typeof PLAN, signal: AbortSignal): ReturnType<typeof playSequence> {
   const directory = await mkdtemp(join(tmpdir(), 'witan-operators-'));
   onTestFinished(() => rm(directory, { recursive: true, force: true }));
-  const { steps, failures } = await playSequence({ ...PLAN, actions: ACTIONS }, directory, signal);
+  return await playSequence(plan, directory, signal);
+}
+
+it('keeps serving, and keeps what owners decided (I14, I15)', async ({ signal }) => {
+  const { steps, failures } = await play({ ...PLAN, actions: ACTIONS }, signal);
   expect(failures).toEqual([]);
   expect(steps.map(({ fault }) => fault)).toEqual(['backup', ...ACTIONS]);
+}, 600_000);
+
+it('restores on the machine of an owner whom install does not name', async ({ signal }) => {
+  const { steps, failures } = await play({ ...PLAN, seed: 3, actions: ['restore'] }, signal);
+  expect(failures).toEqual([]);
+  expect(steps.at(-1)).toMatchObject({ fault: 'restore', note: 'bob' });
 }, 600_000);

@@ -148,12 +148,13 @@ export async function restore(turn: Turn, withManifest: boolean): Promise<void> 
   const manifest = keeps ? decided.manifest : saved.decided.manifest;
   const file = await fixture.write('manifest.json', manifest);
   const isTrusted = !keeps && decided.facts.has(buildFact(applied.entry));
+  // Only the owner given to `witan install` can sign the first upload.
+  const signers = new Set([operator, fixture.operators[0]]);
   const command = [
     'backup',
     'restore',
     saved.path,
-    '--key',
-    operator.key,
+    ...[...signers].flatMap(({ key }) => ['--key', key]),
     ...(isTrusted ? [] : ['--manifest', file]),
     ...(keeps ? fixture.approval : []),
   ];
