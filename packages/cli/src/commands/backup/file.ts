@@ -32,8 +32,8 @@ export interface Contents extends Omit<BackupDescription, 'manifest' | 'rootCert
   readonly root: X509Certificate;
 }
 
-/** A root's validity begins this long before it is created. */
-const ROOT_BACKDATED_MS = 24 * 3_600_000;
+/** A root expires this long after it is created. Its start can be a fixed date. */
+const ROOT_LIFETIME_MS = 20 * 365 * 24 * 3_600_000;
 
 /** @throws ManifestError BACKUP_INVALID; CliError CLI_FILE_UNREADABLE */
 export async function readBackupFile(path: string): Promise<BackupFile> {
@@ -79,7 +79,7 @@ export function checkRoot({ header, contents }: BackupFile, pinned: PinnedDeploy
   if (rotationOf(current) === 0) return;
   const isOutdated =
     contents === undefined
-      ? Date.parse(current.validFrom) + ROOT_BACKDATED_MS > header.timeMs
+      ? Date.parse(current.validTo) - ROOT_LIFETIME_MS > header.timeMs
       : rotationOf(contents.root) <= rotationOf(current) && !contents.root.raw.equals(current.raw);
   if (!isOutdated) return;
   const fields = { expected: `root CA number ${rotationOf(current)}`, found: 'an earlier root CA' };
