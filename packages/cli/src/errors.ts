@@ -76,7 +76,7 @@ const USAGE_ERRORS = {
   CLI_CONTEXT_UNKNOWN:
     'the context does not exist; list contexts with witan context, or create one: witan context set NAME --endpoint HOST:PORT',
   CLI_DOWNGRADE_REFUSED:
-    'the update would undo a restriction that owners made; bring the reference values and the list of owners up to date, or pass --allow-downgrade to witan generate, deploy or upgrade',
+    'the update would undo a restriction that owners made; update or correct the reference values and the list of owners, or pass --allow-downgrade to witan generate, deploy, helm, rollback or upgrade',
   CLI_FILE_EXISTS: 'the file already exists; remove it, or choose another path',
   CLI_FILE_UNREADABLE: 'cannot read the file; check its path, permissions, size and content',
   CLI_FLOOR_UNKNOWN:

@@ -10,7 +10,7 @@ export const WORKLOAD_SETTINGS: Flags = {
   '--application <name>': 'application of these workloads; witan set replaces only its own',
   '--adopt': 'take over workloads of no application, or of one that was removed',
   '--share-secret <name>': repeatable('secret that another application also uses'),
-  '--allow-downgrade': 'allow a retired build, a removed owner, or looser platform requirements',
+  '--allow-downgrade': 'allow a retired build, a removed owner, or a weaker guest or platform',
   '--threshold <n>': 'number of owners who must approve an update (default: 1)',
   '--recovery-owner <file>': repeatable('public key of an owner who only holds a recovery share'),
   '--recovery-threshold <n>': 'number of shares that recover the cluster (default: a majority)',

@@ -33,6 +33,8 @@ export interface CompletedManifest {
   readonly own: ValidatedManifest;
   /** What the active manifest would be if it is still that of `--keep`. */
   readonly merged: ValidatedManifest;
+  /** The manifest that it updates. */
+  readonly kept: ValidatedManifest | undefined;
   readonly base: ManifestBase | undefined;
 }
 
@@ -58,7 +60,13 @@ export async function completeManifest(
     if (adopt) throw missingOption({ option: '--adopt', expected: '--application NAME' });
     const own = kept === undefined ? generated : withNamedApplications(kept, generated, options);
     const text = own === generated ? draft : new TextDecoder().decode(own.bytes);
-    return { text, own, merged: own, base: await checkKeptDecisions(own, former, values, options) };
+    return {
+      text,
+      own,
+      kept,
+      merged: own,
+      base: await checkKeptDecisions(own, former, values, options),
+    };
   }
   const text = applicationFile(generated, checkApplicationName(application), kept);
   const { manifest: own } = parseManifestFile(utf8(text));
@@ -76,7 +84,7 @@ export async function completeManifest(
     adopt,
     shareSecret,
   };
-  return { text, own, merged, base };
+  return { text, own, kept, merged, base };
 }
 
 function applicationFile(

@@ -58,6 +58,7 @@ import { describePolicies, describeResult, type Written } from './report/report.
 import { reviewGenerated, writeOtherInitdata } from './report/review.ts';
 import { shortWarnings } from './report/short-warnings.ts';
 import type { Documents } from '../protections/documents.ts';
+import { refuseDowngrades, weakerGuests } from '../protections/downgrades.ts';
 import { missingNote, reviewText, reviewToJson, type Review } from '../protections/review.ts';
 import { REFERENCE_VALUES, SIMULATED_KEYS } from '../workspace/file-names.ts';
 import { writeBase, type ManifestBase } from '../manifests/manifest-base.ts';
@@ -185,13 +186,14 @@ export async function generate(
   const draft = manifestText(values, workloads, ownership, update);
   // Validate the manifest as `set` does before writing anything.
   const completed = await completeManifest(draft, former, values, options);
-  const { text: manifest, own: checked, merged, base } = completed;
+  const { text: manifest, own: checked, kept, merged, base } = completed;
   const paths = isPrinted ? [] : await outputPaths(files, out, options.out === undefined);
   const namespace = prepared.needsNamespace ? options.namespace : undefined;
   const written = { manifest: manifestPath, deployments: paths, namespace };
   if (options.out === undefined) await refuseForeignManifest(manifestPath);
   const made = { ...deployment, manifest: merged, path: written.manifest, valuesPath, values };
   const { review, documents } = await reviewGenerated(made, options, former?.text);
+  if (kept && !options.allowDowngrade) refuseDowngrades(weakerGuests(kept, merged, documents));
   const warnings = [
     ...prepared.warnings,
     ...formerPrograms(merged, values, options),

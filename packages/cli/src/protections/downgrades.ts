@@ -13,8 +13,11 @@ import { fieldsOf, printable } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { acceptedIn, measurementsOf, type Accepted } from '@witan/manifest';
 import { CliError } from '../errors.ts';
+import { isRealHardware } from '../reference-values/weak-values.ts';
+import type { Documents } from './documents.ts';
 import { hasAllSigners } from './gpu-items.ts';
-import { driversOf } from './platform-items.ts';
+import { launchesOf } from './launches.ts';
+import { driversOf, PLATFORM_ITEMS } from './platform-items.ts';
 import { subjectsOf, type Guests } from './subjects.ts';
 
 /** Whether a field's new value accepts something that its old value refused. */
@@ -23,6 +26,7 @@ type IsLooser = (before: unknown, after: unknown, products: readonly SnpProduct[
 const hasMore = (before: unknown, after: unknown): boolean =>
   [after ?? []].flat().some((item) => ![before ?? []].flat().includes(item));
 const OCSP_LIFETIME_SECONDS = 86_400;
+const OPEN = 'is not known to be closed';
 
 const never: IsLooser = () => false;
 const raised: IsLooser = (before, after) => Number(after) > Number(before);
@@ -84,7 +88,52 @@ export function loosenedBy(before: Guests, after: Guests): readonly string[] {
       .flatMap((entry, at) => loosenedFrom(at === 0 ? forNewest : earlier, entry))
       .map((text) => ({ subject, text }));
   });
-  return [...Map.groupBy([...found, ...widenedCalls(before, after)], ({ text }) => text)].map(
+  return describeAll([...found, ...widenedCalls(before, after)]);
+}
+
+/**
+ * The same for kernel command lines, which only launch records show. It compares each subject's
+ * newest guest, and a new workload with the others of its application, or else with all.
+ */
+export function weakerGuests(
+  before: Guests,
+  after: Guests,
+  documents: Documents,
+): readonly string[] {
+  const [formers, all] = [subjectsOf(before), [...before.workloads.values()]];
+  const ofNewest = ([newest]: readonly ReferenceValues[] = []): readonly string[] =>
+    newest === undefined ? [] : weaknessesOf(newest, documents);
+  const knownIn = (workloads: typeof all): ReadonlySet<string> =>
+    new Set(workloads.flatMap((one) => ofNewest(one.referenceValues)));
+  const ofAll = all.length === 0 ? undefined : knownIn(all);
+  const ofApplication = new Map(
+    [...Map.groupBy(all, (one) => one.application)].map(([name, own]) => [name, knownIn(own)]),
+  );
+  const found = [...subjectsOf(after)].flatMap(([subject, entries]) => {
+    const known = formers.has(subject)
+      ? new Set(ofNewest(formers.get(subject)))
+      : (ofApplication.get(after.workloads.get(subject)?.application) ?? ofAll);
+    if (known === undefined || known.has(OPEN)) return [];
+    const added = ofNewest(entries).filter((one) => !known.has(one));
+    return added.map((one) => ({ subject, text: `the new guest ${one}` }));
+  });
+  return describeAll(found);
+}
+
+function weaknessesOf(values: ReferenceValues, documents: Documents): readonly string[] {
+  // Azure's images have no launch record; `witan evidence azure-values` checks their parameters.
+  if ('hardware' in values && isRealHardware(values)) return [];
+  const { closed, isComplete } = launchesOf(values, documents);
+  if (!isComplete) return [OPEN];
+  const measuresAcpi = values.tee === 'tdx' && values.rtmr0 !== 'any';
+  return closed.flatMap(({ closure: { unknown, runsAcpiCode } }) => [
+    ...unknown.map((one) => `has the unknown kernel parameter ${one}`),
+    ...(runsAcpiCode && !measuresAcpi ? ['runs unmeasured ACPI code'] : []),
+  ]);
+}
+
+function describeAll(found: readonly { subject: string; text: string }[]): readonly string[] {
+  return [...Map.groupBy(found, ({ text }) => text)].map(
     ([text, same]) => `${[...new Set(same.map((one) => one.subject))].join(', ')}: ${text}`,
   );
 }
@@ -112,7 +161,24 @@ function loosenedFrom(formers: readonly ReferenceValues[], entry: ReferenceValue
     if (looser.length < (closest?.length ?? Infinity)) closest = looser;
     if (looser.length === 0) break;
   }
-  return closest ?? [];
+  return closest ?? lostWithPlatform(formers, entry);
+}
+
+/** Platforms share no fields, so a move to another one is compared by its missing protections. */
+function lostWithPlatform(formers: readonly ReferenceValues[], entry: ReferenceValues): string[] {
+  const known = missingIds.get(formers) ?? new Set(formers.flatMap(missingOn).map(({ id }) => id));
+  missingIds.set(formers, known);
+  if (formers.length === 0 || known.has('simulated')) return [];
+  return missingOn(entry).flatMap(({ id, text }) => (known.has(id) ? [] : text));
+}
+
+/** Every new workload is compared with the same long list. */
+const missingIds = new WeakMap<readonly ReferenceValues[], ReadonlySet<string>>();
+
+function missingOn(values: ReferenceValues): readonly { id: string; text: string }[] {
+  return Object.entries(PLATFORM_ITEMS).flatMap(([id, item]) =>
+    item(values).flatMap(([level, text]) => (level === 'missing' ? { id, text } : [])),
+  );
 }
 
 function looserFields(before: ReferenceValues, after: ReferenceValues): string[] {

@@ -11,6 +11,7 @@ import { CliError, missingOption } from '../errors.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
 import { readManifestFile, type ManifestFile } from '../manifests/manifest-file.ts';
 import { readDocuments } from '../protections/documents.ts';
+import { refuseDowngrades, weakerGuests } from '../protections/downgrades.ts';
 import { readRevisions } from '../revisions/deployed.ts';
 import { describeRevision } from '../revisions/describe.ts';
 import { restoreHeld, type HeldOptions, type Recorded } from '../revisions/held-values.ts';
@@ -89,6 +90,8 @@ export function rollBackApplication(
       const plan = await planRollback(target, application, options);
       const documents = await readDocuments(await withStoredInitdata(context, options));
       const { manifest } = target.deployment;
+      if (!options.allowDowngrade)
+        refuseDowngrades(weakerGuests(manifest, plan.manifest, documents));
       refuseWeakenings(
         droppedProtections(manifest, plan.manifest, application, documents),
         options,

@@ -8,6 +8,7 @@ import { hasContainers, isKind, titleOf, type KubeObject } from '../kubernetes/o
 import { CliError } from '../errors.ts';
 import { fingerprintOf, logSettingsIn } from '../protections/log-readers.ts';
 import type { Documents } from '../protections/documents.ts';
+import { refuseDowngrades, weakerGuests } from '../protections/downgrades.ts';
 import { missingIn, reviewOf } from '../protections/review.ts';
 import { UNKNOWN_OPTIONS, type Details } from '../revisions/details.ts';
 import { INITDATA_FILE } from '../revisions/store.ts';
@@ -40,8 +41,8 @@ export interface Weakening {
 export const PROTECTIVE = { mesh: 'mesh', holdSecrets: 'hold-secrets', strict: 'strict' } as const;
 
 /**
- * Items that say nothing about the change: other checks cover platforms and claims, and the rest
- * depends on the cluster's owners or on which files this machine has.
+ * Items that say nothing about the change: other checks cover platforms, guests and claims, and the
+ * rest depends on the cluster's owners or on which files this machine has.
  */
 const NOT_COMPARED = new Set([
   'initdata',
@@ -252,7 +253,7 @@ export function unprotectedIn(
  *
  * @param objects those of the new revision, if they are known
  * @param unprotected for a rollback, the plain workloads and Secret keys that it returns to
- * @throws CliError CLI_NAMESPACE_CHANGED, CLI_PROTECTION_DROPPED
+ * @throws CliError CLI_NAMESPACE_CHANGED, CLI_PROTECTION_DROPPED, CLI_DOWNGRADE_REFUSED
  */
 export function refuseWeakerRevision(
   { revisions, revision, documents, source, allowed }: Next,
@@ -270,7 +271,9 @@ export function refuseWeakerRevision(
   const isInstalled = partOf(active, application).workloads.size > 0;
   const before =
     isInstalled && (unfinished ?? revisions.promoted) === undefined ? active : only(current);
-  const dropped = droppedProtections(before, only(revision), application, documents);
+  const after = only(revision);
+  if (!options.allowDowngrade) refuseDowngrades(weakerGuests(before, after, documents));
+  const dropped = droppedProtections(before, after, application, documents);
   const formers =
     revision === current || unfinished === undefined ? [current] : [current, unfinished];
   const isReleased = (name: string): boolean =>

@@ -3,6 +3,8 @@ import { readdir, rm } from 'node:fs/promises';
 import { parseReferenceValues } from '@witan/attestation';
 import { utf8 } from '@witan/core';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { partOf } from '../../src/applications/parts.ts';
+import type { Reader } from '../../src/approvals/read-values.ts';
 import { checkGuest, closingParametersFor } from '../../src/kata/closed-guest.ts';
 import { kataCommandLine } from '../../src/kata/command-line.ts';
 import { parseToml } from '../../src/kata/toml.ts';
@@ -10,6 +12,10 @@ import { documentsOf, readDocuments } from '../../src/protections/documents.ts';
 import { LAUNCH_ITEMS, launchesOf } from '../../src/protections/launches.ts';
 import { reviewOf } from '../../src/protections/review.ts';
 import { configurationFields } from '../../src/reference-values/values-template.ts';
+import { Revisions } from '../../src/revisions/store.ts';
+import { StoredValues } from '../../src/revisions/stored-values.ts';
+import { revisionOfPart } from '../../src/rollout/recorded.ts';
+import { refuseWeakerRevision } from '../../src/rollout/weakening.ts';
 import { stockConfiguration } from '../../testing/kata-release.ts';
 import { Desk, type Said } from '../support/desk.ts';
 import { digestOf, IMAGE, KataFixture, SNP_RS, TCB } from '../support/kata-fixture.ts';
@@ -20,6 +26,8 @@ const COCO_PATH = '/run/kata-extensions/coco/../../..';
 const TDX_PATH = '/sys/devices/virtual/misc/tdx_guest/../../../../..';
 const FILE = '/proc/sys/kernel/domainname';
 const TDX = ['--rtmr0', '77'.repeat(48), '--minimum-tcb', '19'];
+const PINNED_TDX = `tdx --rtmr0=${'77'.repeat(48)}`;
+const OPEN_SNP = 'snp --allow-open-default-policy';
 const SMALL = ['--max-vcpus', '4'];
 const UNSAFE = expect.objectContaining({ code: 'CLI_KATA_UNSAFE' }) as Error;
 
@@ -126,6 +134,31 @@ async function levels(
   const documents = documentsOf([utf8(edit(JSON.stringify(launchRecord)))]);
   const launches = launchesOf(parseReferenceValues(all, ''), documents);
   return LAUNCH_ITEMS[id]?.(launches).map(([level]) => level) ?? [];
+}
+
+/** Measures a guest with options and kernel parameters, and installs it. @returns a pod's spec */
+async function useGuest(text: string, ...forInstall: readonly string[]): Promise<object> {
+  const [tee = '', ...words] = text.split(' ');
+  const flags = words.filter((one) => one.startsWith('--'));
+  const parameters = words.filter((one) => !flags.includes(one)).join(' ');
+  const dropIn = await kata.dropIn(`hypervisor.qemu.kernel_params = "${parameters}"`);
+  const runtimeClassName = `kata-qemu-${tee}`;
+  const platform = tee === 'snp' ? TCB : ['--minimum-tcb', '19'];
+  for (const name of ['guest.json', 'values.json']) await rm(desk.path(name), { force: true });
+  for (const { code, stderr } of [
+    await kata.measure(runtimeClassName, ...platform, ...SMALL, ...dropIn, ...flags),
+    await kata.install(tee, '--runtime-class', runtimeClassName, ...forInstall),
+  ])
+    expect(code, stderr).toBe(0);
+  return { runtimeClassName };
+}
+
+/** Generates an application for one guest. @returns the command that moves it to another */
+async function move(from: string, to: string): Promise<(...more: string[]) => Promise<Said>> {
+  expect((await generate(await useGuest(from), {}, '--application=shop')).code).toBe(0);
+  const spec = await useGuest(to);
+  const options = ['--application=shop', `--keep=${desk.path('made/manifest.json')}`];
+  return (...more) => generate(spec, {}, ...options, ...more);
 }
 
 describe('with a release', () => {
@@ -267,6 +300,70 @@ describe('with a release', () => {
     expect(stderr).toContain(`Warning: unknown kernel parameters (${parameter})`);
     expect(await levels('kernel-parameters')).toEqual(['missing']);
     expect(await levels('default-policy')).toEqual([]);
+  });
+
+  it.each([
+    ['snp', OPEN_SNP, 'is not known to be closed'],
+    ['snp', 'snp a=1', 'parameter a=1'],
+    ['snp a=1', 'snp a=1 b=2', 'parameter b=2'],
+    ['snp --disable-acpi-code', 'snp', 'ACPI code'],
+    ['snp', 'tdx --rtmr0=any', 'rtmr0'],
+    [PINNED_TDX, 'snp', 'ACPI code'],
+  ])('stops a move from "%s" to "%s" (I16)', async (from, to, reason) => {
+    const run = await move(from, to);
+    const before = await desk.read('made/manifest.json');
+    const { code, stderr } = await run();
+    expect([code, stderr]).toEqual([2, expect.stringMatching(`DOWNGRADE_REFUSED[^]*${reason}`)]);
+    expect(await desk.read('made/manifest.json')).toBe(before);
+    expect((await run('--allow-downgrade')).code).toBe(0);
+  });
+
+  it.each([
+    ['snp --disable-acpi-code', PINNED_TDX],
+    ['snp a=1 b=2', 'snp a=1 --disable-acpi-code'],
+    [OPEN_SNP, 'snp a=1'],
+    [OPEN_SNP, 'snp a=1 --allow-open-default-policy'],
+  ])('allows a move from "%s" to "%s"', async (from, to) => {
+    const { code, stderr } = await (await move(from, to))();
+    expect(code, stderr).toBe(0);
+  });
+
+  it('stops a move of the Coordinators to an open guest (I16)', async () => {
+    await generate(await useGuest('snp'));
+    const keep = `--keep=${desk.path('made/manifest.json')}`;
+    const former = await desk.write('former.json', await desk.read('values.json'));
+    const spec = await useGuest(OPEN_SNP, `--upgrade-from=${former}`);
+    const { stderr } = await generate(spec, {}, keep);
+    expect(stderr).toMatch(/DOWNGRADE_REFUSED[^]*Coordinators, \S+: the new guest/);
+  });
+
+  it.each(['shop', 'blog'])('stops a new workload of %s on an open guest', async (application) => {
+    await move('snp', OPEN_SNP);
+    const options = [`--application=${application}`, `--keep=${desk.path('made/manifest.json')}`];
+    const spec = { runtimeClassName: 'kata-qemu-snp' };
+    const { stderr } = await generate(spec, { 'witan.dev/workload': 'other' }, ...options);
+    expect(stderr).toMatch(/DOWNGRADE_REFUSED[^]*other: the new guest/);
+  });
+
+  it('stops a return to an open guest that old pods still use (I15)', async () => {
+    const path = desk.path('made/manifest.json');
+    const run = await move(OPEN_SNP, 'snp');
+    const open = await readManifest(path);
+    await run();
+    await useGuest(OPEN_SNP);
+    expect.soft((await run()).stderr).toContain('is not known to be closed');
+
+    const manifest = await readManifest(path);
+    const documents = await readDocuments({ manifest: path });
+    const revisions = new Revisions('shop', { deployment: { manifest } } as Reader);
+    revisions.begin(revisionOfPart(revisions, partOf(manifest, 'shop'), documents));
+    const revision = revisions.add(revisionOfPart(revisions, partOf(open, 'shop'), documents));
+    const stored = new StoredValues(revisions, []);
+    const rollback = { revisions, stored, revision, documents, allowed: {} };
+    expect(() => refuseWeakerRevision(rollback, {}, [])).toThrow(
+      expect.objectContaining({ code: 'CLI_DOWNGRADE_REFUSED' }),
+    );
+    expect(() => refuseWeakerRevision(rollback, { allowDowngrade: true }, [])).not.toThrow();
   });
 
   it('knows the parameters of Kata’s GPU classes', async () => {

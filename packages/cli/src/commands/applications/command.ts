@@ -88,7 +88,7 @@ export const APPLICATIONS_COMMANDS: readonly Definition[] = [
     description: 'return an application to an earlier generation, as a new approved change',
     flags: {
       '--to <generation>': 'generation to return to (default: before its last change)',
-      '--allow-downgrade': 'allow a retired guest image, or looser platform requirements',
+      '--allow-downgrade': 'allow a retired or weaker guest, or looser platform requirements',
       '--adopt': 'take over workload names that a removed application has used since',
       '--share-secret <name>': repeatable('secret that another application also uses'),
       ...RESTORING,

@@ -69,7 +69,7 @@ export const HELM_COMMANDS: readonly Definition[] = [
     flags: {
       ...RELEASE,
       ...ROLLOUT,
-      '--allow-downgrade': 'allow guest images or platforms that owners have retired since',
+      '--allow-downgrade': 'allow a retired or weaker guest, or looser platform requirements',
       '--share-secret <name>': repeatable('secret that another application also uses'),
       '--upgrade-done': 'stop accepting the previous guest image or minimum TCB for unchanged pods',
       ...RESTORING,

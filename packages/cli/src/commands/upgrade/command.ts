@@ -33,7 +33,7 @@ export const UPGRADE_COMMANDS: readonly Definition[] = [
     flags: {
       ...COORDINATOR_SETTINGS,
       '--forget-peers': 'keep the build, and stop trusting replaced builds and older firmware',
-      '--allow-downgrade': 'allow looser platform requirements than the manifest has',
+      '--allow-downgrade': 'allow a weaker guest, or looser platform requirements',
       ...ROLLOUT,
     },
     example: 'witan upgrade --owner-key alice.key.pem',

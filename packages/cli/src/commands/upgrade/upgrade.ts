@@ -40,7 +40,7 @@ import {
   writeCoordinatorInitdata,
   type Documents,
 } from '../../protections/documents.ts';
-import { loosenedBy, refuseDowngrades } from '../../protections/downgrades.ts';
+import { loosenedBy, refuseDowngrades, weakerGuests } from '../../protections/downgrades.ts';
 import { retiresProcessorKey } from '../../protections/retired.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { fetchValues, publishValues } from '../../workspace/published.ts';
@@ -125,8 +125,11 @@ export async function upgrade(
   const local = await readDocuments({ manifest: options.referenceValues, initdata: directories });
   const before = { values, installed, documents: local, live, manifest, members: state.members };
   const target = await chooseTarget(context, options, simulatedTee, before);
-  if (!options.allowDowngrade) refuseDowngrades(loosenedBy(manifest, withTarget(manifest, target)));
-  const documents = new Map([...local, ...documentsIn(live, target)]);
+  const records = documentsOf(launchRecordFiles(values.guests));
+  const documents = new Map([...local, ...records, ...documentsIn(live, target)]);
+  const next = withTarget(manifest, target);
+  if (!options.allowDowngrade)
+    refuseDowngrades([...loosenedBy(manifest, next), ...weakerGuests(manifest, next, documents)]);
   const job = { steps, options, owners, live, target, slots: slotsOf(target.settings), documents };
   const plan = planOf(job, state);
   const pending = plan.filter(({ isDone }) => !isDone);
@@ -138,7 +141,7 @@ export async function upgrade(
   const { image, replicas } = target.settings;
   const result = { ok: true, image, replicas, hostData, steps: pending.map(({ name }) => name) };
   if (options.dryRun === true) {
-    if (plan[0]?.isDone === false) owners.review(state, withTarget(manifest, target), documents);
+    if (plan[0]?.isDone === false) owners.review(state, next, documents);
     if (isChanging) await checkPods(job, manifest);
     printer.result<'Upgrade' | 'Scale'>(
       { ...result, dryRun: true },
@@ -159,7 +162,7 @@ export async function upgrade(
   const path = await finish(job, workspace, directories);
   const statuses = await statusesOf(job);
   warnOfFailingKeys(job, statuses);
-  const after = withoutReplaced(withTarget(manifest, target), target);
+  const after = withoutReplaced(next, target);
   const text =
     `${replicas} Coordinators run ${image}.\n` +
     `The active manifest is in ${path}. Use it for the next witan generate --keep.\n` +
