@@ -193,7 +193,8 @@ export async function generate(
   if (options.out === undefined) await refuseForeignManifest(manifestPath);
   const made = { ...deployment, manifest: merged, path: written.manifest, valuesPath, values };
   const { review, documents } = await reviewGenerated(made, options, former?.text);
-  if (kept && !options.allowDowngrade) refuseDowngrades(weakerGuests(kept, merged, documents));
+  if (kept && !options.allowDowngrade)
+    refuseDowngrades(weakerGuests(kept, merged, documents, values.guests));
   const warnings = [
     ...prepared.warnings,
     ...formerPrograms(merged, values, options),

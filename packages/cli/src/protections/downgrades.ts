@@ -13,6 +13,7 @@ import { fieldsOf, printable } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { acceptedIn, measurementsOf, type Accepted } from '@witan/manifest';
 import { CliError } from '../errors.ts';
+import { valuesOfAnySize, type MeasuredGuest } from '../reference-values/guests.ts';
 import { isRealHardware } from '../reference-values/weak-values.ts';
 import type { Documents } from './documents.ts';
 import { hasAllSigners } from './gpu-items.ts';
@@ -26,7 +27,8 @@ type IsLooser = (before: unknown, after: unknown, products: readonly SnpProduct[
 const hasMore = (before: unknown, after: unknown): boolean =>
   [after ?? []].flat().some((item) => ![before ?? []].flat().includes(item));
 const OCSP_LIFETIME_SECONDS = 86_400;
-const OPEN = 'is not known to be closed';
+const OPEN = 'is open';
+const UNKNOWN = 'is not known to be closed';
 
 const never: IsLooser = () => false;
 const raised: IsLooser = (before, after) => Number(after) > Number(before);
@@ -94,15 +96,20 @@ export function loosenedBy(before: Guests, after: Guests): readonly string[] {
 /**
  * The same for kernel command lines, which only launch records show. It compares each subject's
  * newest guest, and a new workload with the others of its application, or else with all.
+ *
+ * @param measured the guests in the reference values, which tell open guests from unknown ones
  */
 export function weakerGuests(
   before: Guests,
   after: Guests,
   documents: Documents,
+  measured: readonly MeasuredGuest[] = [],
 ): readonly string[] {
+  const openValues = measured.filter((one) => !one.launchRecord).map(valuesOfAnySize);
+  const open = new Set(openValues.flatMap((one) => one['measurement'] ?? one['rtmr2']));
   const [formers, all] = [subjectsOf(before), [...before.workloads.values()]];
   const ofNewest = ([newest]: readonly ReferenceValues[] = []): readonly string[] =>
-    newest === undefined ? [] : weaknessesOf(newest, documents);
+    newest === undefined ? [] : weaknessesOf(newest, documents, open);
   const knownIn = (workloads: typeof all): ReadonlySet<string> =>
     new Set(workloads.flatMap((one) => ofNewest(one.referenceValues)));
   const ofAll = all.length === 0 ? undefined : knownIn(all);
@@ -114,17 +121,24 @@ export function weakerGuests(
       ? new Set(ofNewest(formers.get(subject)))
       : (ofApplication.get(after.workloads.get(subject)?.application) ?? ofAll);
     if (known === undefined || known.has(OPEN)) return [];
-    const added = ofNewest(entries).filter((one) => !known.has(one));
+    // The previous guest may be closed, although this machine lacks its record.
+    const added = ofNewest(entries).filter((one) =>
+      known.has(UNKNOWN) ? one === OPEN : !known.has(one),
+    );
     return added.map((one) => ({ subject, text: `the new guest ${one}` }));
   });
   return describeAll(found);
 }
 
-function weaknessesOf(values: ReferenceValues, documents: Documents): readonly string[] {
+function weaknessesOf(
+  values: ReferenceValues,
+  documents: Documents,
+  open: ReadonlySet<unknown>,
+): readonly string[] {
   // Azure's images have no launch record; `witan evidence azure-values` checks their parameters.
   if ('hardware' in values && isRealHardware(values)) return [];
   const { closed, isComplete } = launchesOf(values, documents);
-  if (!isComplete) return [OPEN];
+  if (!isComplete) return [measurementsOf(values).some((one) => open.has(one)) ? OPEN : UNKNOWN];
   const measuresAcpi = values.tee === 'tdx' && values.rtmr0 !== 'any';
   return closed.flatMap(({ closure: { unknown, runsAcpiCode } }) => [
     ...unknown.map((one) => `has the unknown kernel parameter ${one}`),

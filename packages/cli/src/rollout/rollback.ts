@@ -10,7 +10,7 @@ import type { CommandContext } from '../context.ts';
 import { CliError, missingOption } from '../errors.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
 import { readManifestFile, type ManifestFile } from '../manifests/manifest-file.ts';
-import { readDocuments } from '../protections/documents.ts';
+import { readDocuments, type Documents } from '../protections/documents.ts';
 import { refuseDowngrades, weakerGuests } from '../protections/downgrades.ts';
 import { readRevisions } from '../revisions/deployed.ts';
 import { describeRevision } from '../revisions/describe.ts';
@@ -19,7 +19,8 @@ import type { Revision } from '../revisions/revision.ts';
 import type { NewRevision, Revisions } from '../revisions/store.ts';
 import { StoredValues } from '../revisions/stored-values.ts';
 import type { Reader } from '../approvals/read-values.ts';
-import { withStoredInitdata } from '../workspace/stored.ts';
+import { readLaunchRecords } from '../workspace/initdata.ts';
+import { storedReferenceValues, withStoredInitdata } from '../workspace/stored.ts';
 import { adviceOnAuthor, changedClaims, changedInheritance, requireConsent } from './deployers.ts';
 import { podsIn, settledPart } from './old-pods.ts';
 import { revisionOfPart } from './recorded.ts';
@@ -34,6 +35,11 @@ import {
 /** The options that name what a rollback may undo. */
 export type RestoreOptions = HeldOptions & WeakeningOptions & Next['allowed'];
 
+interface Restorable extends Recorded {
+  /** From local files. A revision that was made from existing pods has none of its own. */
+  readonly launchRecords?: Documents;
+}
+
 /**
  * A new revision with the contents of an earlier one.
  *
@@ -41,7 +47,7 @@ export type RestoreOptions = HeldOptions & WeakeningOptions & Next['allowed'];
  * @throws CliError CLI_PROTECTION_DROPPED, CLI_NAMESPACE_CHANGED, CLI_HELD_VALUE_CONFLICT
  */
 export async function restoreRevision(
-  recorded: Recorded,
+  { launchRecords = new Map(), ...recorded }: Restorable,
   earlier: NewRevision | Revision,
   options: RestoreOptions,
   objects?: readonly KubeObject[],
@@ -57,7 +63,8 @@ export async function restoreRevision(
   const content = { ...earlier, ...restoreHeld(recorded, earlier, options) };
   const revision = revisions.add(content, isDeployed);
   const { current = revision, accepted } = revisions;
-  const documents = await revisions.initdata([revision, current, ...accepted]);
+  const initdata = await revisions.initdata([revision, current, ...accepted]);
+  const documents = new Map([...launchRecords, ...initdata]);
   const next = { ...recorded, revision, documents, allowed: options, isDeployed };
   // A deployer's record names its own predecessor, and so chooses the default target.
   if (stored && !revisions.isTrusted(stored)) {
@@ -86,19 +93,21 @@ export function rollBackApplication(
   return change(context, options, async (target) => {
     const revisions = await revisionsOf(target, application);
     const { current, accepted } = revisions;
+    const documents = await readDocuments(await withStoredInitdata(context, options));
+    const valuesPath = await storedReferenceValues(context, options);
+    const launchRecords = await readLaunchRecords(documents, valuesPath);
     if (current === undefined) {
       const plan = await planRollback(target, application, options);
-      const documents = await readDocuments(await withStoredInitdata(context, options));
       const { manifest } = target.deployment;
       if (!options.allowDowngrade)
-        refuseDowngrades(weakerGuests(manifest, plan.manifest, documents));
+        refuseDowngrades(weakerGuests(manifest, plan.manifest, launchRecords));
       refuseWeakenings(
         droppedProtections(manifest, plan.manifest, application, documents),
         options,
       );
       return plan;
     }
-    const recorded = { revisions, stored: await StoredValues.of(revisions) };
+    const recorded = { revisions, stored: await StoredValues.of(revisions), launchRecords };
     const earlier = await chooseRevision(target, revisions, options.to);
     const next = await restoreRevision(recorded, earlier, options);
     requireValues(next);

@@ -9,8 +9,16 @@ import type { ClusterOptions, CommandContext } from '../context.ts';
 import { initdataOf, type KubeObject } from '../kubernetes/objects.ts';
 import type { Steps } from '../kubernetes/steps.ts';
 import { exists, writeUnsynced } from '../files.ts';
-import { configurationOf, readDocuments, type Documents } from '../protections/documents.ts';
+import {
+  configurationOf,
+  documentsOf,
+  readDocuments,
+  type Documents,
+} from '../protections/documents.ts';
 import { recordsFor } from '../protections/launches.ts';
+import { LAUNCH_RECORD } from '../kata/launch-record.ts';
+import { launchRecordFiles } from '../reference-values/guests.ts';
+import { readReferenceValues } from '../reference-values/reference-values-file.ts';
 import { selectedContext, storedDirectory } from './stored.ts';
 import { warningText } from '../output/warning-text.ts';
 
@@ -84,6 +92,16 @@ export async function syncInitdata(
   };
   const objects = await steps.get(undefined, [KINDS]).catch(inEach);
   await storeInitdata(directory, objects, (digest) => listed.has(digest));
+}
+
+/** The launch records among these documents and in a file of reference values. */
+export async function readLaunchRecords(
+  documents: Documents,
+  valuesPath: string | undefined,
+): Promise<Documents> {
+  const values = valuesPath === undefined ? undefined : await readReferenceValues(valuesPath);
+  const records = [...documents].filter(([, { settings }]) => settings['kind'] === LAUNCH_RECORD);
+  return new Map([...records, ...documentsOf(launchRecordFiles(values?.guests))]);
 }
 
 function digestsIn({ coordinators, workloads }: ValidatedManifest): Set<string> {

@@ -1,5 +1,5 @@
 /** Applications share a cluster: each is set, removed and rolled back without touching another. */
-import { readdir, rm, writeFile } from 'node:fs/promises';
+import { cp, readdir, rm, writeFile } from 'node:fs/promises';
 import { gzipSync } from 'node:zlib';
 import { SIMULATED_GPU_VALUES } from '@witan/attestation/testing';
 import { COORDINATOR, makeOwner, WORKLOAD } from '@witan/client/testing';
@@ -26,6 +26,7 @@ import { settledPart } from '../../src/rollout/old-pods.ts';
 import { useClusterDesk } from '../support/cluster-desk.ts';
 import type { Said } from '../support/desk.ts';
 import { deployment, IMAGE } from '../support/generate-fixture.ts';
+import { KataFixture, TCB as KATA_TCB } from '../support/kata-fixture.ts';
 import { parseStored, readManifestFile } from '../../src/manifests/manifest-file.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -599,6 +600,25 @@ describe('rollback', () => {
     expect(await set('shop')).toMatchObject(failing(2, found));
     const allowed = await sign('rollback', 'shop', '--allow-downgrade');
     expect(allowed).toMatchObject({ code: 0, stderr: saying('DOWNGRADE') });
+  });
+
+  it('does not return to an open guest on a machine with only the reference values', async () => {
+    const kata = await KataFixture.on(test.desk);
+    const spec = { runtimeClassName: 'kata-qemu-snp', containers: [{ name: 'app', image: IMAGE }] };
+    const coordinators = [test.hardware.referenceValues(COORDINATOR)];
+    for (const flags of [['--allow-open-default-policy'], []]) {
+      await rm(path('guest.json'), { force: true });
+      await kata.measure(spec.runtimeClassName, ...KATA_TCB, '--max-vcpus=2', ...flags);
+      await test.desk.write('values.json', { coordinators, guests: await kata.guests() });
+      expect(await deploy(`shop-${flags.length}`, deployment('orders', spec))).toMatchObject(OK);
+    }
+    const other = `--config-dir=${path('other')}`;
+    expect(await read('context', 'set', 'prod', other)).toMatchObject(OK);
+    await cp(path('values.json'), path('other/installations/prod/witan-reference-values.json'));
+    const rollback = ['rollback', 'shop', other, `--manifest=${path('shop-0/manifest.json')}`];
+    await rm(path('shop-0/coordinator-initdata'), { recursive: true });
+    expect(await sign(...rollback)).toMatchObject(failing(2, 'is not known to be closed'));
+    expect(await sign(...rollback, '--allow-downgrade')).toMatchObject(OK);
   });
 
   it('calls a returning guest image a downgrade only if an application replaced it', async () => {

@@ -2,6 +2,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { parseReferenceValues } from '@witan/attestation';
 import { utf8 } from '@witan/core';
+import { measurementsOf } from '@witan/manifest';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { partOf } from '../../src/applications/parts.ts';
 import type { Reader } from '../../src/approvals/read-values.ts';
@@ -15,7 +16,7 @@ import { configurationFields } from '../../src/reference-values/values-template.
 import { Revisions } from '../../src/revisions/store.ts';
 import { StoredValues } from '../../src/revisions/stored-values.ts';
 import { revisionOfPart } from '../../src/rollout/recorded.ts';
-import { refuseWeakerRevision } from '../../src/rollout/weakening.ts';
+import { restoreRevision } from '../../src/rollout/rollback.ts';
 import { stockConfiguration } from '../../testing/kata-release.ts';
 import { Desk, type Said } from '../support/desk.ts';
 import { digestOf, IMAGE, KataFixture, SNP_RS, TCB } from '../support/kata-fixture.ts';
@@ -303,7 +304,7 @@ describe('with a release', () => {
   });
 
   it.each([
-    ['snp', OPEN_SNP, 'is not known to be closed'],
+    ['snp', OPEN_SNP, 'guest is open'],
     ['snp', 'snp a=1', 'parameter a=1'],
     ['snp a=1', 'snp a=1 b=2', 'parameter b=2'],
     ['snp --disable-acpi-code', 'snp', 'ACPI code'],
@@ -322,10 +323,29 @@ describe('with a release', () => {
     ['snp --disable-acpi-code', PINNED_TDX],
     ['snp a=1 b=2', 'snp a=1 --disable-acpi-code'],
     [OPEN_SNP, 'snp a=1'],
-    [OPEN_SNP, 'snp a=1 --allow-open-default-policy'],
+    [OPEN_SNP, OPEN_SNP],
   ])('allows a move from "%s" to "%s"', async (from, to) => {
     const { code, stderr } = await (await move(from, to))();
     expect(code, stderr).toBe(0);
+  });
+
+  it.each(['snp', PINNED_TDX])('stops opening "%s" without its record (I16)', async (guest) => {
+    const run = await move(guest, `${guest} --allow-open-default-policy`);
+    for (const directory of ['.', 'made'])
+      await rm(desk.path(directory, 'coordinator-initdata'), { recursive: true });
+    expect((await run()).stderr).toMatch(/DOWNGRADE_REFUSED[^]*app: the new guest is open/);
+    expect((await run('--allow-downgrade')).code).toBe(0);
+  });
+
+  it('resizes a pod on an open guest', async () => {
+    const spec = await useGuest(OPEN_SNP);
+    const path = desk.path('made/manifest.json');
+    await generate(spec);
+    const containers = [{ name: 'app', image: IMAGE, resources: { limits: { cpu: '2' } } }];
+    const { code, stderr } = await generate({ ...spec, containers }, {}, `--keep=${path}`);
+    expect(code, stderr).toBe(0);
+    const entries = (await readManifest(path)).workloads.get('app')?.referenceValues ?? [];
+    expect(new Set(entries.map((one) => measurementsOf(one).join())).size).toBe(2);
   });
 
   it('stops a move of the Coordinators to an open guest (I16)', async () => {
@@ -351,19 +371,19 @@ describe('with a release', () => {
     const open = await readManifest(path);
     await run();
     await useGuest(OPEN_SNP);
-    expect.soft((await run()).stderr).toContain('is not known to be closed');
+    expect.soft((await run()).stderr).toContain('guest is open');
 
     const manifest = await readManifest(path);
     const documents = await readDocuments({ manifest: path });
     const revisions = new Revisions('shop', { deployment: { manifest } } as Reader);
     revisions.begin(revisionOfPart(revisions, partOf(manifest, 'shop'), documents));
-    const revision = revisions.add(revisionOfPart(revisions, partOf(open, 'shop'), documents));
+    const earlier = revisionOfPart(revisions, partOf(open, 'shop'), documents);
     const stored = new StoredValues(revisions, []);
-    const rollback = { revisions, stored, revision, documents, allowed: {} };
-    expect(() => refuseWeakerRevision(rollback, {}, [])).toThrow(
-      expect.objectContaining({ code: 'CLI_DOWNGRADE_REFUSED' }),
-    );
-    expect(() => refuseWeakerRevision(rollback, { allowDowngrade: true }, [])).not.toThrow();
+    const recorded = { revisions, stored, launchRecords: documents };
+    await expect(restoreRevision(recorded, earlier, {})).rejects.toMatchObject({
+      code: 'CLI_DOWNGRADE_REFUSED',
+    });
+    await restoreRevision(recorded, earlier, { allowDowngrade: true });
   });
 
   it('knows the parameters of Kata’s GPU classes', async () => {

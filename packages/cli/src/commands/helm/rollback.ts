@@ -2,12 +2,14 @@
  * `witan helm rollback`. The pods and values come from the application's records. Helm's stored
  * objects are never signed, because the host can change them.
  */
+import { dirname, join } from 'node:path';
 import { openHistory } from '../../applications/history.ts';
 import { partAt, previousGeneration } from '../../approvals/application-update.ts';
 import type { Reader } from '../../approvals/read-values.ts';
 import type { CommandContext } from '../../context.ts';
 import { CliError, wrongOption } from '../../errors.ts';
 import { initdataOf, podOf, type KubeObject } from '../../kubernetes/objects.ts';
+import { readDocuments } from '../../protections/documents.ts';
 import type { Recorded } from '../../revisions/held-values.ts';
 import type { NewRevision } from '../../revisions/store.ts';
 import { digestOf, podsIn } from '../../rollout/old-pods.ts';
@@ -16,6 +18,7 @@ import { RevisionSteps } from '../../rollout/revision-steps.ts';
 import { restoreRevision } from '../../rollout/rollback.ts';
 import { rollOut } from '../../rollout/rollout.ts';
 import { withReader } from '../../rollout/session.ts';
+import { readLaunchRecords } from '../../workspace/initdata.ts';
 import {
   findApplication,
   report,
@@ -47,8 +50,14 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
     await checkFlags(job, 'rollback');
     const history = await helm.history();
     const command = `rollback ${given.operands[1] ?? '0'}`;
+    const { directory, referenceValues } = session.workspace;
+    const local = await readDocuments({
+      manifest: join(directory, 'manifest.json'),
+      initdata: [dirname(referenceValues)],
+    });
+    const launchRecords = await readLaunchRecords(local, referenceValues);
     const { start, target, next } = await withReader(session, async (reader) => {
-      const recorded = await findApplication(job, reader, history);
+      const recorded = { ...(await findApplication(job, reader, history)), launchRecords };
       requireOwn(job, recorded.revisions);
       const begun = await startRun(job, history, recorded.revisions, true);
       const isRemoved = await beginRemoved(job, recorded, begun);

@@ -128,8 +128,9 @@ export async function upgrade(
   const records = documentsOf(launchRecordFiles(values.guests));
   const documents = new Map([...local, ...records, ...documentsIn(live, target)]);
   const next = withTarget(manifest, target);
-  if (!options.allowDowngrade)
-    refuseDowngrades([...loosenedBy(manifest, next), ...weakerGuests(manifest, next, documents)]);
+  const measured = [values, target.resolved.hardware].flatMap(({ guests = [] }) => guests);
+  const weaker = weakerGuests(manifest, next, documents, measured);
+  if (!options.allowDowngrade) refuseDowngrades([...loosenedBy(manifest, next), ...weaker]);
   const job = { steps, options, owners, live, target, slots: slotsOf(target.settings), documents };
   const plan = planOf(job, state);
   const pending = plan.filter(({ isDone }) => !isDone);
