@@ -15,7 +15,7 @@ import { acceptedIn, measurementsOf, type Accepted } from '@witan/manifest';
 import { CliError } from '../errors.ts';
 import { valuesOfAnySize, type MeasuredGuest } from '../reference-values/guests.ts';
 import { isRealHardware } from '../reference-values/weak-values.ts';
-import type { Documents } from './documents.ts';
+import { configurationOf, type Documents } from './documents.ts';
 import { hasAllSigners } from './gpu-items.ts';
 import { launchesOf } from './launches.ts';
 import { driversOf, PLATFORM_ITEMS } from './platform-items.ts';
@@ -79,9 +79,11 @@ const RULES: readonly (readonly [IsLooser, readonly string[]])[] = [
 export function loosenedBy(before: Guests, after: Guests): readonly string[] {
   const formers = subjectsOf(before);
   // A new workload need not have GPUs because the others have.
-  const ofWorkloads: readonly ReferenceValues[] = [...before.workloads.values()]
-    .flatMap((one) => one.referenceValues)
-    .map(({ gpus: _gpus, ...rest }) => rest);
+  const ofWorkloads = distinct(
+    [...before.workloads.values()]
+      .flatMap((one) => one.referenceValues)
+      .map(({ gpus: _gpus, ...rest }) => rest),
+  );
   const found = [...subjectsOf(after)].flatMap(([subject, entries]) => {
     const earlier = formers.get(subject) ?? ofWorkloads;
     // Older pods without attested GPUs may still be accepted, but are no model for the newest.
@@ -146,6 +148,13 @@ function weaknessesOf(
   ]);
 }
 
+/** Keeps one of the entries that differ only in their initdata. */
+function distinct(entries: readonly ReferenceValues[]): readonly ReferenceValues[] {
+  const keyOf = (one: ReferenceValues): string =>
+    JSON.stringify(one).replace(configurationOf(one), '');
+  return [...new Map(entries.map((one) => [keyOf(one), one])).values()];
+}
+
 function describeAll(found: readonly { subject: string; text: string }[]): readonly string[] {
   return [...Map.groupBy(found, ({ text }) => text)].map(
     ([text, same]) => `${[...new Set(same.map((one) => one.subject))].join(', ')}: ${text}`,
@@ -180,14 +189,10 @@ function loosenedFrom(formers: readonly ReferenceValues[], entry: ReferenceValue
 
 /** Platforms share no fields, so a move to another one is compared by its missing protections. */
 function lostWithPlatform(formers: readonly ReferenceValues[], entry: ReferenceValues): string[] {
-  const known = missingIds.get(formers) ?? new Set(formers.flatMap(missingOn).map(({ id }) => id));
-  missingIds.set(formers, known);
+  const known = new Set(formers.flatMap(missingOn).map(({ id }) => id));
   if (formers.length === 0 || known.has('simulated')) return [];
   return missingOn(entry).flatMap(({ id, text }) => (known.has(id) ? [] : text));
 }
-
-/** Every new workload is compared with the same long list. */
-const missingIds = new WeakMap<readonly ReferenceValues[], ReadonlySet<string>>();
 
 function missingOn(values: ReferenceValues): readonly { id: string; text: string }[] {
   return Object.entries(PLATFORM_ITEMS).flatMap(([id, item]) =>

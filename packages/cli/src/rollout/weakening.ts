@@ -125,12 +125,14 @@ export function droppedProtections(
   documents: Documents,
 ): readonly Weakening[] {
   const old = missingByWorkload(before, application, documents);
+  const idsOf = (names: readonly string[]): ReadonlySet<string> =>
+    new Set(names.flatMap((name) => old.get(name) ?? []).map(({ id }) => id));
+  // A new workload is compared with the others of its application.
+  const ofPeers = application === undefined || old.size === 0 ? undefined : idsOf([...old.keys()]);
   const weaker = [...missingByWorkload(after, application, documents)].flatMap(
     ([name, missing]) => {
-      // A new workload is compared with the others of its application.
-      const peers = old.has(name) ? [name] : application === undefined ? [] : [...old.keys()];
-      if (peers.length === 0) return [];
-      const known = new Set(peers.flatMap((peer) => old.get(peer) ?? []).map(({ id }) => id));
+      const known = old.has(name) ? idsOf([name]) : ofPeers;
+      if (known === undefined) return [];
       // Without a known, current policy, the old pods had none of the protections that it enforces.
       const wasOpen = known.has('initdata') || known.has('policy');
       const isNew = ({ id }: Weakening): boolean =>
@@ -193,9 +195,10 @@ function missingByWorkload(
   const items = missingIn(
     reviewOf({ ...manifest, coordinators: [], workloads: new Map(newest) }, documents),
   );
-  return new Map(
-    newest.map(([name]) => [name, items.filter(({ subjects }) => subjects.includes(name))]),
-  );
+  const missing = new Map<string, Weakening[]>(newest.map(([name]) => [name, []]));
+  for (const item of items)
+    for (const name of new Set(item.subjects)) missing.get(name)?.push(item);
+  return missing;
 }
 
 /** The objects whose pods are not confidential, unless their annotation says that this is meant. */
