@@ -19,6 +19,7 @@ import type { Revision } from '../revisions/revision.ts';
 import type { NewRevision, Revisions } from '../revisions/store.ts';
 import { StoredValues } from '../revisions/stored-values.ts';
 import type { Reader } from '../approvals/read-values.ts';
+import { REFERENCE_VALUES } from '../workspace/file-names.ts';
 import { readLaunchRecords } from '../workspace/initdata.ts';
 import { storedReferenceValues, withStoredInitdata } from '../workspace/stored.ts';
 import { adviceOnAuthor, changedClaims, changedInheritance, requireConsent } from './deployers.ts';
@@ -94,8 +95,8 @@ export function rollBackApplication(
     const revisions = await revisionsOf(target, application);
     const { current, accepted } = revisions;
     const documents = await readDocuments(await withStoredInitdata(context, options));
-    const valuesPath = await storedReferenceValues(context, options);
-    const launchRecords = await readLaunchRecords(documents, valuesPath);
+    const paths = [REFERENCE_VALUES, (await storedReferenceValues(context, options)) ?? []].flat();
+    const launchRecords = await readLaunchRecords(documents, options.allowDowngrade ? [] : paths);
     if (current === undefined) {
       const plan = await planRollback(target, application, options);
       const { manifest } = target.deployment;

@@ -94,14 +94,18 @@ export async function syncInitdata(
   await storeInitdata(directory, objects, (digest) => listed.has(digest));
 }
 
-/** The launch records among these documents and in a file of reference values. */
+/** The launch records among these documents and in those files of reference values that exist. */
 export async function readLaunchRecords(
   documents: Documents,
-  valuesPath: string | undefined,
+  paths: readonly string[],
 ): Promise<Documents> {
-  const values = valuesPath === undefined ? undefined : await readReferenceValues(valuesPath);
   const records = [...documents].filter(([, { settings }]) => settings['kind'] === LAUNCH_RECORD);
-  return new Map([...records, ...documentsOf(launchRecordFiles(values?.guests))]);
+  for (const path of paths) {
+    if (!(await exists(path))) continue;
+    const { guests } = await readReferenceValues(path);
+    records.push(...documentsOf(launchRecordFiles(guests)));
+  }
+  return new Map(records);
 }
 
 function digestsIn({ coordinators, workloads }: ValidatedManifest): Set<string> {

@@ -602,24 +602,38 @@ describe('rollback', () => {
     expect(allowed).toMatchObject({ code: 0, stderr: saying('DOWNGRADE') });
   });
 
-  it('does not return to an open guest on a machine with only the reference values', async () => {
-    const kata = await KataFixture.on(test.desk);
-    const spec = { runtimeClassName: 'kata-qemu-snp', containers: [{ name: 'app', image: IMAGE }] };
-    const coordinators = [test.hardware.referenceValues(COORDINATOR)];
-    for (const flags of [['--allow-open-default-policy'], []]) {
-      await rm(path('guest.json'), { force: true });
-      await kata.measure(spec.runtimeClassName, ...KATA_TCB, '--max-vcpus=2', ...flags);
-      await test.desk.write('values.json', { coordinators, guests: await kata.guests() });
-      expect(await deploy(`shop-${flags.length}`, deployment('orders', spec))).toMatchObject(OK);
-    }
-    const other = `--config-dir=${path('other')}`;
-    expect(await read('context', 'set', 'prod', other)).toMatchObject(OK);
-    await cp(path('values.json'), path('other/installations/prod/witan-reference-values.json'));
-    const rollback = ['rollback', 'shop', other, `--manifest=${path('shop-0/manifest.json')}`];
-    await rm(path('shop-0/coordinator-initdata'), { recursive: true });
-    expect(await sign(...rollback)).toMatchObject(failing(2, 'is not known to be closed'));
-    expect(await sign(...rollback, '--allow-downgrade')).toMatchObject(OK);
-  });
+  it.each(['other/installations/prod', '.'])(
+    'refuses an open guest by the values in %s',
+    async (at) => {
+      const kata = await KataFixture.on(test.desk);
+      const spec = {
+        runtimeClassName: 'kata-qemu-snp',
+        containers: [{ name: 'app', image: IMAGE }],
+      };
+      const coordinators = [test.hardware.referenceValues(COORDINATOR)];
+      for (const flags of [['--allow-open-default-policy'], []]) {
+        await rm(path('guest.json'), { force: true });
+        await kata.measure(spec.runtimeClassName, ...KATA_TCB, '--max-vcpus=2', ...flags);
+        await test.desk.write('values.json', { coordinators, guests: await kata.guests() });
+        expect(await deploy(`shop-${flags.length}`, deployment('orders', spec))).toMatchObject(OK);
+      }
+      const other = `--config-dir=${path('other')}`;
+      expect(await read('context', 'set', 'prod', other)).toMatchObject(OK);
+      const values = path(at, 'witan-reference-values.json');
+      await cp(path('values.json'), values);
+      const rollback = ['rollback', 'shop', other, `--manifest=${path('shop-0/manifest.json')}`];
+      await rm(path('shop-0/coordinator-initdata'), { recursive: true });
+      const before = process.cwd();
+      process.chdir(path());
+      try {
+        expect(await sign(...rollback)).toMatchObject(failing(2, 'is not known to be closed'));
+        await writeFile(values, 'damaged');
+        expect(await sign(...rollback, '--allow-downgrade')).toMatchObject(OK);
+      } finally {
+        process.chdir(before);
+      }
+    },
+  );
 
   it('calls a returning guest image a downgrade only if an application replaced it', async () => {
     await deploy('shop', pod('orders'));

@@ -55,7 +55,7 @@ export async function helmRollback(context: CommandContext, invocation: Invocati
       manifest: join(directory, 'manifest.json'),
       initdata: [dirname(referenceValues)],
     });
-    const launchRecords = await readLaunchRecords(local, referenceValues);
+    const launchRecords = await readLaunchRecords(local, [referenceValues]);
     const { start, target, next } = await withReader(session, async (reader) => {
       const recorded = { ...(await findApplication(job, reader, history)), launchRecords };
       requireOwn(job, recorded.revisions);

@@ -128,8 +128,7 @@ export async function upgrade(
   const records = documentsOf(launchRecordFiles(values.guests));
   const documents = new Map([...local, ...records, ...documentsIn(live, target)]);
   const next = withTarget(manifest, target);
-  const measured = [values, target.resolved.hardware].flatMap(({ guests = [] }) => guests);
-  const weaker = weakerGuests(manifest, next, documents, measured);
+  const weaker = weakerGuests(manifest, next, documents, target.resolved.hardware.guests);
   if (!options.allowDowngrade) refuseDowngrades([...loosenedBy(manifest, next), ...weaker]);
   const job = { steps, options, owners, live, target, slots: slotsOf(target.settings), documents };
   const plan = planOf(job, state);
