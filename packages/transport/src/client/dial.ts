@@ -22,7 +22,7 @@ import type { ClientLimits } from '../limits.ts';
 import { addressText, tcpTarget, type TcpAddress } from './tcp-address.ts';
 import { verdictOf } from '../handshake/verdict.ts';
 
-/** Effectively infinite. grpc-js doubles it, and a Node timer holds at most 2^31-1 ms. */
+/** Effectively infinite. A Node timer holds at most 2^31-1 ms. */
 const NEVER_MS = 7 * 24 * 3_600_000;
 
 /** Idle time before TCP keepalive probes start. The connection fails 10 s later (libuv). */
@@ -207,14 +207,15 @@ function untilClosed(socket: TLSSocket): Promise<void> {
 function untilReady(client: Client, notConnected: () => TransportError): Promise<void> {
   const channel = client.getChannel();
   return new Promise((resolve, reject) => {
-    const look = (): void => {
-      const state = channel.getConnectivityState(true);
+    // Only the first check may connect: grpc-js would do that even on a closed channel.
+    const check = (connects: boolean): void => {
+      const state = channel.getConnectivityState(connects);
       if (state === State.READY) resolve();
       else if (state === State.TRANSIENT_FAILURE || state === State.SHUTDOWN) {
         reject(notConnected());
-      } else channel.watchConnectivityState(state, Infinity, look);
+      } else channel.watchConnectivityState(state, Infinity, () => check(false));
     };
-    look();
+    check(true);
   });
 }
 
@@ -232,9 +233,9 @@ function channelOptions(limits: ClientLimits): Record<string, number | string> {
     'grpc.per_rpc_retry_buffer_size': 0,
     'grpc.service_config_disable_resolution': 1,
     'grpc.use_local_subchannel_pool': 1,
-    // Disables reconnects: the caller decides whether to open another attested connection.
-    'grpc.initial_reconnect_backoff_ms': NEVER_MS,
-    'grpc.max_reconnect_backoff_ms': NEVER_MS,
+    // Closing a client does not stop this timer, which retains the failed attempt until it fires.
+    // The credentials refuse the reconnect.
+    'grpc.initial_reconnect_backoff_ms': 100,
     'grpc.client_idle_timeout_ms': NEVER_MS,
     'grpc.max_receive_message_length': limits.responseBytesMax ?? limits.messageBytesMax,
     'grpc.max_send_message_length': limits.updateBytesMax ?? limits.messageBytesMax,

@@ -39,7 +39,7 @@ export function tcpTarget(
 class OneAddressResolver implements experimental.Resolver {
   readonly #listener: experimental.ResolverListener;
   readonly #address: experimental.SubchannelAddress;
-  #isTold = false;
+  #isDone = false;
 
   constructor(
     _target: experimental.GrpcUri,
@@ -55,16 +55,17 @@ class OneAddressResolver implements experimental.Resolver {
   }
 
   updateResolution(): void {
-    if (this.#isTold) return;
-    this.#isTold = true;
     process.nextTick(() => {
+      if (this.#isDone) return;
+      this.#isDone = true;
       const endpoints = experimental.statusOrFromValue([{ addresses: [this.#address] }]);
       this.#listener(endpoints, {}, null, '');
     });
   }
 
+  /** An address that arrives after the channel has closed would make it retry forever. */
   destroy(): void {
-    this.#isTold = false;
+    this.#isDone = true;
   }
 }
 
