@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TransportError, type AttestedConnection } from '@witan/transport';
+import { Admission } from './admission.ts';
 import type { ClientError } from './errors.ts';
 import type { CoordinatorClaims } from './trust/coordinator-verifier.ts';
 
@@ -20,11 +21,21 @@ const STAY = { minMs: 5_000, maxMs: 600_000 };
 const HOLD = { share: 0.1, maxMs: 300_000 };
 
 export class SharedConnection {
+  readonly #admission: Admission;
   #current: Current | undefined;
   #dialing: Promise<unknown> | undefined;
   #connectedAtMs: number | undefined;
   #stayMs = STAY.minMs;
   #refusal: { error: ClientError; atMs: number; holdMs: number } | undefined;
+
+  /** @param timeoutMs the startup timeout, if any. A process that outlives it retries forever. */
+  constructor(timeoutMs: number = Infinity) {
+    const deadlineMs = performance.now() + timeoutMs;
+    this.#admission = new Admission(() => {
+      const leftMs = deadlineMs - performance.now();
+      return leftMs > 0 ? leftMs : Infinity;
+    });
+  }
 
   /** Undefined while there is no connection. */
   get endpoint(): string | undefined {
@@ -58,6 +69,11 @@ export class SharedConnection {
       .finally(() => (this.#dialing = undefined));
     this.#dialing = dialed.catch(() => undefined);
     return await dialed;
+  }
+
+  /** Clients wait for admission together, unless their deadline is short. @internal */
+  admissionFor(timeoutMs: number): Admission | undefined {
+    return timeoutMs < PATIENCE_MS ? undefined : this.#admission;
   }
 
   /** Closes the connection of a failed call, if another replica might do better. @internal */
@@ -97,6 +113,7 @@ export class SharedConnection {
     this.#current = current;
     this.#connectedAtMs = performance.now();
     this.#refusal = undefined;
+    this.#admission.connected();
     void current.connection.closed.then(() => {
       if (this.#current === current) this.#current = undefined;
     });

@@ -12,6 +12,7 @@ import {
   type ChannelIdentity,
   type ConnectOptions,
 } from '@witan/transport';
+import { Admission } from '../admission.ts';
 import { connectApproved, UNVERIFIED, type Dial } from './approved-connection.ts';
 import { pause, shuffled, withJitter } from './backoff.ts';
 import {
@@ -66,12 +67,6 @@ const SIGNATURES_MAX = 64;
 /** A round that reached no replica caused no load, so it counts this little for the backoff. */
 const UNCONNECTED_WEIGHT = 0.25;
 
-/**
- * A workload that has been deferred for this long, plus jitter, skips admission and joins the
- * server's fair queue. Otherwise a few unattested peers could keep it out for good (I10).
- */
-const DEFERRED_MS_MAX = 60_000;
-
 /** A workload that waits for changes must notice a replica that has vanished. */
 const WORKLOAD_KEEPALIVE = { keepaliveIdleMs: 5_000, keepaliveTimeoutMs: 10_000 };
 
@@ -81,12 +76,9 @@ export class Connector {
   readonly endpoints: readonly string[];
   readonly #options: ClientOptions;
   readonly #clusterId: () => ClusterId | undefined;
+  readonly #admission: Admission;
   #identity: Promise<ChannelIdentity> | undefined;
   #current: Connected<CoordinatorClaims> | undefined;
-  /** When to skip admission. Set by the first deferral since the last connection. */
-  #asksUntilMs = Infinity;
-  /** Handshakes that may still fail after skipping admission. */
-  #skipsLeft = 0;
 
   /** @throws ClientError CLIENT_ENDPOINTS_INVALID */
   constructor(options: ClientOptions, clusterId: () => ClusterId | undefined) {
@@ -99,6 +91,8 @@ export class Connector {
     const snpChainCache = new RecentSnpChains(SNP_CHAINS_MAX);
     this.settings = { clock, crypto, developmentRoots, endorsements, snpChainCache };
     this.random = options.random ?? nodeRandom;
+    this.#admission =
+      options.shared?.admissionFor(this.timeoutMs) ?? new Admission(() => this.timeoutMs);
   }
 
   get timeoutMs(): number {
@@ -161,7 +155,8 @@ export class Connector {
         } else if (outcome.kind === 'deferred') {
           allRefused = false;
           // Timers can fire a millisecond early.
-          const asksMs = Math.max(0, Math.ceil(this.#asksUntilMs - performance.now())) + 2;
+          const asksMs =
+            Math.max(0, Math.ceil(this.#admission.asksUntilMs - performance.now())) + 2;
           const delayMs = Math.min(withJitter(outcome.retryAfterMs, this.random), asksMs);
           if (!(await this.#pause(delayMs, endsAtMs))) throw giveUp();
           // Retrying on the open connection saves the cluster an attestation.
@@ -228,7 +223,7 @@ export class Connector {
     let connected: Connected<CoordinatorClaims> | undefined;
     try {
       connected = await this.#connect(first, times);
-      this.#asksUntilMs = Infinity;
+      this.#admission.connected();
       ({ endpoint } = connected);
       const connectMs = performance.now() - startedAtMs;
       const leftMs = Math.max(1, times.leftMs - connectMs);
@@ -240,26 +235,12 @@ export class Connector {
         return { kind: 'final', error: new ClientError('CLIENT_ABORTED', {}, caught) };
       }
       const failure = failureOf(caught, endpoint);
-      if (this.#endpoint === undefined) this.#updateAdmission(failure, startedAtMs);
       if (connected !== undefined) shared?.failed(connected, failure.error, times.leftMs);
       // Do not start with a failed replica next time.
       const isUsable = failure.kind === 'final' || failure.kind === 'deferred';
       if (!isUsable && this.#current?.endpoint === endpoint) this.close();
       this.#options.onEvent?.({ kind: 'attempt-failed', endpoint, error: failure.error });
       return failure;
-    }
-  }
-
-  #updateAdmission(failure: Failure, startedAtMs: number): void {
-    if (startedAtMs >= this.#asksUntilMs) {
-      // Thousands of pods that kept skipping admission would evict each other from the queue.
-      if (!isUnconnected(failure)) this.#skipsLeft -= 1;
-      if (this.#skipsLeft === 0) this.#asksUntilMs = Infinity;
-    } else if (failure.kind === 'deferred' && this.#asksUntilMs === Infinity) {
-      const halfMs = this.timeoutMs / 2;
-      const delayMs = halfMs < DEFERRED_MS_MAX ? halfMs : withJitter(DEFERRED_MS_MAX, this.random);
-      this.#asksUntilMs = performance.now() + delayMs;
-      this.#skipsLeft = this.endpoints.length;
     }
   }
 
@@ -281,19 +262,29 @@ export class Connector {
 
   async #dial(first: string, times: Times): Promise<Connected<CoordinatorClaims>> {
     const { prover, onEvent, locate, approvedBuilds } = this.#options;
+    const asksAdmission = prover !== undefined && performance.now() < this.#admission.asksUntilMs;
     const options: ConnectOptions<CoordinatorClaims> = {
       ...(await this.#connectOptions(first, times)),
       ...(prover === undefined ? {} : { role: 'initializer', prover, limits: WORKLOAD_KEEPALIVE }),
-      asksAdmission: prover !== undefined && performance.now() < this.#asksUntilMs,
+      asksAdmission,
     };
     // Locating a second endpoint can be expensive, such as starting a port forward.
     const dial: Dial = async (own) =>
       times.rival === undefined || locate !== undefined
         ? { endpoint: first, connection: await connectAttested(own) }
         : await raceConnections(own, times.rival);
-    const { endpoint, connection } = await (approvedBuilds === undefined
-      ? dial(options)
-      : connectApproved(approvedBuilds, dial, options, this.settings, times.leftMs));
+    const dialing =
+      approvedBuilds === undefined
+        ? dial(options)
+        : connectApproved(approvedBuilds, dial, options, this.settings, times.leftMs);
+    const { endpoint, connection } = await dialing.catch((error: unknown) => {
+      const failure = failureOf(error, first);
+      if (asksAdmission) {
+        if (failure.kind === 'deferred')
+          this.#admission.deferred(this.endpoints.length, this.random);
+      } else if (!isUnconnected(failure)) this.#admission.skipFailed();
+      throw error;
+    });
     onEvent?.({ kind: 'connected', endpoint, incarnation: connection.peer.spkiSha256 });
     if (connection.peer.claims?.claims.simulated === true) {
       onEvent?.({ kind: 'simulated-tee', endpoint });

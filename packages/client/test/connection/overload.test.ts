@@ -2,14 +2,15 @@ import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { WORKLOAD } from '@witan/client/testing';
-import { PublicError } from '@witan/transport';
+import { PublicError, TransportError } from '@witan/transport';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { withJitter } from '../../src/connection/backoff.ts';
-import type { ClientEvent } from '../../src/index.ts';
+import { SharedConnection, type ClientEvent, type ClientOptions } from '../../src/index.ts';
 import { Harness } from '../support/harness.ts';
 
 const harness = new Harness();
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const all = (byte: number) => ({ bytes: (length: number) => new Uint8Array(length).fill(byte) });
 
 /** A client of three replicas, of which the first that it asks defers it once. */
 async function deferredOnce(retryAfterMs: number, timeoutMs: number) {
@@ -81,8 +82,11 @@ async function neverAdmitted(
   await once(front, 'listening');
   const endpoints = [`127.0.0.1:${(front.address() as AddressInfo).port}`];
   const prover = harness.hardware.prover(WORKLOAD);
-  const client = harness.fixture.client({ endpoints, prover, timeoutMs });
-  return { client, deferrals: () => deferrals };
+  // Short pauses between rounds, and the latest skip.
+  const random = { bytes: (length: number) => all(deferrals === 1 ? 255 : 0).bytes(length) };
+  const newClient = (more: Partial<ClientOptions> = {}) =>
+    harness.fixture.client({ endpoints, prover, timeoutMs, random, ...more });
+  return { client: newClient(), newClient, deferrals: () => deferrals };
 }
 
 /** Deferrals at 0, 55 and 91 seconds, and again every 100 seconds. */
@@ -100,10 +104,30 @@ it('skips admission after 60 to 90 s, so that strangers cannot shut it out', asy
   expect(deferrals()).toBe(6);
 });
 
-it('asks for admission again after it was evicted from a full queue', async () => {
-  const { client, deferrals } = await neverAdmitted(600_000, aroundTheLimit, 1);
+it('asks for admission again after three evictions from a full queue', async () => {
+  const { client, deferrals } = await neverAdmitted(500_000, aroundTheLimit, 3);
   await client.issueCredentials({ privateKey });
   expect(deferrals()).toBe(6);
+});
+
+it('skips admission three times at one endpoint, which may be a Service', async () => {
+  const { client, deferrals } = await neverAdmitted(500_000, aroundTheLimit, 2);
+  await client.issueCredentials({ privateKey });
+  expect(deferrals()).toBe(3);
+});
+
+it('loses no skip while it waits for the handshake of another client', async () => {
+  const { newClient, deferrals } = await neverAdmitted(500_000, aroundTheLimit);
+  const shared = new SharedConnection(500_000);
+  onTestFinished(() => shared.close());
+  const get = shared.get.bind(shared);
+  let waits = 0;
+  shared.get = (...request) =>
+    deferrals() === 3 && (waits += 1) <= 3
+      ? Promise.reject(new TransportError('HANDSHAKE_DEADLINE_EXCEEDED'))
+      : get(...request);
+  await newClient({ shared }).getTrust();
+  expect(deferrals()).toBe(3);
 });
 
 it('skips admission after half of a short timeout, however long it is told to wait', async () => {
@@ -114,7 +138,33 @@ it('skips admission after half of a short timeout, however long it is told to wa
   expect(deferrals()).toBe(2);
 });
 
+it.each([
+  { podMs: Infinity, callMs: 120_000, byte: 0, seconds: 63 },
+  { podMs: Infinity, callMs: 120_000, byte: 128, seconds: 182 },
+  { podMs: Infinity, callMs: 120_000, byte: 255, seconds: 301 },
+  { podMs: Infinity, callMs: 40_000, byte: 255, seconds: 301 },
+  { podMs: Infinity, callMs: 13_000, byte: 255, seconds: 7 },
+  { podMs: 50_000, callMs: 50_000, byte: 255, seconds: 28 },
+  { podMs: 700_000, ageMs: 650_000, callMs: 50_000, byte: 255, seconds: 28 },
+  { podMs: 10_000, ageMs: 650_000, callMs: 120_000, byte: 255, seconds: 301 },
+])('spreads the pods that skip admission, across their clients: %o', async (row) => {
+  const { newClient, deferrals } = await neverAdmitted(row.callMs, (count) => ({
+    retryAfterMs: 1,
+    skippedMs: (row.ageMs ?? 0) + (count - 1) * 7_000,
+  }));
+  const shared = new SharedConnection(row.podMs);
+  onTestFinished(() => shared.close());
+  // Only the choice that follows the first deferral matters. Zeros keep the backoff short.
+  const random = { bytes: (length: number) => all(deferrals() === 1 ? row.byte : 0).bytes(length) };
+  while (shared.endpoint === undefined && deferrals() < 60) {
+    await newClient({ shared, random })
+      .getTrust()
+      .catch(() => undefined);
+  }
+  // Real time passes too, which can save one deferral.
+  expect((deferrals() - 1) * 7).toBeOneOf([Math.max(7, row.seconds - 7), row.seconds]);
+});
+
 it('adds up to a half to the delay', () => {
-  const all = (byte: number) => ({ bytes: (length: number) => new Uint8Array(length).fill(byte) });
   expect([withJitter(1_000, all(0)), withJitter(1_000, all(255))]).toEqual([1_001, 1_500]);
 });

@@ -19,7 +19,7 @@ import { InitializerError } from '../errors.ts';
 import { parseWorkloadInitdata, readUnmeasured, type WorkloadInitdata } from './initdata.ts';
 import { joinMeshGroup } from './mesh-group.ts';
 import { OwnCluster } from './own-cluster.ts';
-import type { Pod } from './pod.ts';
+import { ATTEMPT_MS, type Pod } from './pod.ts';
 import type { Shutdown } from './shutdown.ts';
 
 const SELF_LABEL = 'witan/v1/initializer-self';
@@ -61,7 +61,8 @@ export async function withPod(
       stderr(describeEndorsement(event));
     },
   });
-  const connection = new SharedConnection();
+  const { once, timeoutMs } = settings;
+  const connection = new SharedConnection(once ? Math.min(timeoutMs, ATTEMPT_MS) : timeoutMs);
   try {
     if (settings.floorDirectory !== '' && !settings.volumes) stderr(SHARED_FLOOR_WARNING);
     const cluster = new OwnCluster(initdata, settings);
