@@ -90,7 +90,7 @@ const MOCKS_MODULES = /\bvi\.(?:mock|doMock|resetModules)\b|import \* as (\w+) .
 /** A file that fakes timers, changes globals or measures memory runs alone. */
 const CHANGES_GLOBALS = [
   /\bvi\.(spyOn|stub|useFakeTimers|setSystemTime)/,
-  /process\.(chdir|memoryUsage)|process\.env\S* = |\.prototype\.\w+ = /,
+  /process\.(chdir|memoryUsage)|\bqueryObjects\(|process\.env\S* = |\.prototype\.\w+ = /,
 ];
 
 /** The project of a test file, given its path relative to the repository and its source. */

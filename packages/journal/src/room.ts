@@ -10,7 +10,8 @@ import type { JournalSettings } from './options.ts';
 
 export class RoomFinder {
   readonly #settings: JournalSettings;
-  readonly #closing = Promise.withResolvers<undefined>();
+  /** Each ends one caller's pause. */
+  readonly #wakes = new Set<() => void>();
   #isClosing = false;
   /** Number of waiting callers. Only the first wait and the end of the last are reported. */
   #waiting = 0;
@@ -47,7 +48,7 @@ export class RoomFinder {
   /** Retries waiting allocations once more, then rejects them. */
   close(): void {
     this.#isClosing = true;
-    this.#closing.resolve(undefined);
+    for (const wake of this.#wakes) wake();
   }
 
   async #try<Value>(
@@ -69,12 +70,13 @@ export class RoomFinder {
   }
 
   async #pause(): Promise<void> {
+    if (this.#isClosing) return;
     const { after, roomRetryMs } = this.#settings;
-    const { promise, resolve } = Promise.withResolvers<undefined>();
-    const cancel = after(roomRetryMs, () => {
-      resolve(undefined);
-    });
-    await Promise.race([promise, this.#closing.promise]);
+    const { promise, resolve: wake } = Promise.withResolvers<void>();
+    const cancel = after(roomRetryMs, wake);
+    this.#wakes.add(wake);
+    await promise;
+    this.#wakes.delete(wake);
     cancel();
   }
 }
