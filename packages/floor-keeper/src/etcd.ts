@@ -7,13 +7,11 @@ import type * as Library3 from 'etcd3';
 import type { Etcd3, IKeyValue, IRangeResponse } from 'etcd3';
 import { FloorKeeperError } from './errors.ts';
 import type { FloorKeeper, KeeperEntry, Replaced } from './keeper.ts';
-import { MemberCredentials } from './member-credentials.ts';
+import { ATTEMPT_MS, MemberCredentials } from './member-credentials.ts';
 import type { FloorKeeperSettings } from './settings.ts';
 
 /** Prefix of the checkpoint keys. The etcd roles of clients and auditors refer to it. */
 export const KEY_PREFIX = 'witan/floors/';
-/** Timeout of one attempt at one member, after which the next member is tried. */
-const ATTEMPT_MS = 2_000;
 /** Minimum retries of a request, even if there are fewer members. */
 const RETRIES_MIN = 3;
 /** TLS alerts by which a member refuses the client's certificate, as Node names them. */
@@ -160,14 +158,9 @@ class EtcdKeeper implements FloorKeeper {
     while (!signal.aborted) {
       // Changes made while disconnected produce no events, so the entry is read after each start.
       const watcher = this.#client.watch().key(keyOf(clusterId)).watcher();
-      const ended = new Promise<void>((resolve) => {
-        watcher.on('error', () => {
-          resolve();
-        });
-        signal.addEventListener('abort', () => {
-          resolve();
-        });
-      });
+      const { promise: ended, resolve: end } = Promise.withResolvers<unknown>();
+      watcher.on('error', end);
+      signal.addEventListener('abort', end);
       const changed = (): void => {
         this.read(clusterId).then(tell, () => undefined);
       };
@@ -175,8 +168,10 @@ class EtcdKeeper implements FloorKeeper {
       watcher.on('disconnected', changed).on('connected', changed).on('data', changed);
       changed();
       await ended;
-      await watcher.cancel().catch(() => undefined);
-      if (!signal.aborted) await new Promise((resolve) => setTimeout(resolve, WATCH_RETRY_MS));
+      signal.removeEventListener('abort', end);
+      // etcd3 has already removed a watcher that failed. A silent member confirms no cancellation.
+      if (signal.aborted) watcher.cancel().catch(() => undefined);
+      else await new Promise((resolve) => setTimeout(resolve, WATCH_RETRY_MS));
     }
   }
 

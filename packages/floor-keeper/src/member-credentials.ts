@@ -4,11 +4,14 @@
  *
  * Uses the private connector interface of grpc-js 1.14.
  */
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect, createSecureContext, type SecureContext } from 'node:tls';
 import { CallCredentials, ChannelCredentials } from '@grpc/grpc-js';
 
 type SecureConnector = ReturnType<ChannelCredentials['_createSecureConnector']>;
+
+/** Timeout of one attempt at one member, after which the next member is tried. */
+export const ATTEMPT_MS = 2_000;
 
 /** TLS settings for one member. */
 export interface MemberTls {
@@ -50,9 +53,15 @@ export class MemberCredentials extends ChannelCredentials {
     callCredentials?: CallCredentials,
   ): SecureConnector {
     const credentials = callCredentials ?? CallCredentials.createEmpty();
+    let last: Socket | undefined;
+    let isDestroyed = false;
     return {
       connect: (socket) =>
         new Promise((resolve, reject) => {
+          if (isDestroyed) {
+            socket.destroy();
+            throw new Error('closed');
+          }
           let failure: string | undefined;
           const secure = connect({
             socket,
@@ -64,6 +73,7 @@ export class MemberCredentials extends ChannelCredentials {
             rejectUnauthorized: true,
             checkServerIdentity: (_, certificate) => checkServerIdentity(this.#host, certificate),
           });
+          last = secure;
           secure.once('secureConnect', () => {
             resolve({ socket: secure, secure: true });
           });
@@ -74,13 +84,18 @@ export class MemberCredentials extends ChannelCredentials {
             reject(error);
           });
           secure.once('close', () => {
-            this.failure = failure;
+            if (!isDestroyed) this.failure = failure;
             reject(new Error('closed'));
           });
         }),
       waitForReady: () => Promise.resolve(),
       getCallCredentials: () => credentials,
-      destroy: () => undefined,
+      // grpc-js never closes a socket that hangs in its handshake. Running requests may finish,
+      // and a watch reconnects.
+      destroy: () => {
+        isDestroyed = true;
+        setTimeout(() => last?.destroy(), ATTEMPT_MS).unref();
+      },
     };
   }
 }

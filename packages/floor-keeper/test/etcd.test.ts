@@ -235,12 +235,18 @@ it(
       await etcd.ctl('auth', 'enable');
       const keeper = await etcdKeeper(etcd.settings, identity().client);
       await expect(keeper.read(CLUSTER)).rejects.toMatchObject({ code: 'FLOOR_KEEPER_REFUSED' });
+      // etcd also cancels a watch, which must then be started again.
+      const [seen, stop] = [vi.fn<(entry: KeeperEntry) => void>(), new AbortController()];
+      const watching = keeper.watch(CLUSTER, seen, stop.signal);
       const user = `witan-${CLUSTER.slice(0, 16)}`;
       await etcd.ctl('role', 'add', 'floor');
       await etcd.ctl('role', 'grant-permission', 'floor', 'readwrite', `${KEY_PREFIX}${CLUSTER}`);
       await etcd.ctl('user', 'add', user, '--no-password');
       await etcd.ctl('user', 'grant-role', user, 'floor');
       expect(await keeper.replace(CLUSTER, '0', utf8('kept'))).toMatchObject({ kind: 'kept' });
+      await expect.poll(() => seen.mock.lastCall?.[0].value).toEqual(utf8('kept'));
+      stop.abort();
+      await watching;
       keeper.close();
     } finally {
       await etcd.stop();
