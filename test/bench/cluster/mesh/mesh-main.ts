@@ -7,7 +7,7 @@ import { figure, tellFigures, type Figure } from '../measure.ts';
 import { costFigures, type MeshPlan } from './mesh-cost.ts';
 import { herdFigures } from './mesh-herd.ts';
 import { overloadFigures } from './mesh-overload.ts';
-import { growthFigures, outageFigures, sidecarFigures } from './mesh-sidecars.ts';
+import { absentFigures, growthFigures, outageFigures, sidecarFigures } from './mesh-sidecars.ts';
 import { updateFigures } from './mesh-update.ts';
 import { releaseFigures, ROWS } from './release.ts';
 import { vaultVersion } from './vault-pki.ts';
@@ -23,6 +23,7 @@ Parts:
   overload  pods that arrive at three times the cluster's capacity
   sidecars  connected sidecars: memory, a rotation, and a failover
   outage    connected sidecars, after two replicas were paused for 25 seconds
+  absent    memory growth of two replicas that keep dialing the third; use --seconds 300
   update    one application's update, beside a cluster of a tenth of the size
   state     memory per certificate, and the size of a snapshot
 
@@ -53,7 +54,7 @@ Examples: npm run -s bench -- mesh --only cost --runs 5 --json
           npm run -s bench -- mesh --herd 1000
 `;
 
-const PARTS = ['cost', 'overload', 'sidecars', 'outage', 'update', 'state'];
+const PARTS = ['cost', 'overload', 'sidecars', 'outage', 'absent', 'update', 'state'];
 
 const OPTIONS = {
   only: { type: 'string', default: PARTS.join() },
@@ -148,6 +149,7 @@ async function main(): Promise<number> {
   if (parts.includes('overload')) figures.push(...(await overloadFigures(cpuShare, plan)));
   if (parts.includes('sidecars')) figures.push(...(await sidecarFigures(sidecars, plan)));
   if (parts.includes('outage')) figures.push(...(await outageFigures(sidecars)));
+  if (parts.includes('absent')) figures.push(await absentFigures(plan));
   if (parts.includes('update')) figures.push(...(await updateFigures(size, plan)));
   if (parts.includes('state')) {
     if (resident > 0) figures.push(await growthFigures(resident));

@@ -136,6 +136,20 @@ export function outageFigures(count: number): Promise<readonly Figure[]> {
   });
 }
 
+/** The growth of two replicas' memory while the third stays away. */
+export function absentFigures({ warmUpMs, durationMs }: MeshPlan): Promise<Figure> {
+  return withBuiltCluster(async ({ cluster }) => {
+    const [absent, ...survivors] = cluster.slots;
+    const pids = survivors.map(({ pid }) => pid);
+    await cluster.killSlot(absent?.slot ?? '');
+    await sleepMs(warmUpMs);
+    const before = await residentMib(pids);
+    await sleepMs(durationMs);
+    const grown = (await residentMib(pids)).map((mib, at) => mib - (before[at] ?? 0));
+    return figure('absent replica: growth of the others', 'MiB', 'lower', grown);
+  });
+}
+
 /** The growth of the replicas' memory over a number of renewals. */
 export function growthFigures(renewals: number): Promise<Figure> {
   return withBuiltCluster(async (deployment) => {
