@@ -23,7 +23,7 @@ Parts:
   overload  pods that arrive at three times the cluster's capacity
   sidecars  connected sidecars: memory, a rotation, and a failover
   outage    connected sidecars, after two replicas were paused for 25 seconds
-  absent    memory growth of two replicas that keep dialing the third; use --seconds 300
+  absent    memory growth of two replicas that keep dialing the third; needs a long warm-up
   update    one application's update, beside a cluster of a tenth of the size
   state     memory per certificate, and the size of a snapshot
 

@@ -92,8 +92,8 @@ const {
 const initdata = parseWorkloadInitdata(readFileSync(initdataFile));
 const { firstOwners, workload } = initdata;
 const ownProvider = simulatedProgramProvider('pods');
-/** The simulated CPU accepts 64 concurrent requests. */
-const hardware = new ConcurrencyLimiter(48);
+/** The simulated CPU accepts 64 concurrent requests, so a report keeps its permit to the end. */
+const hardware = new ConcurrencyLimiter(48, undefined, Infinity);
 // Sharing these leaves more CPU time for the Coordinators, and saves them no work.
 const { tlsKeyPem, tlsCertificatePem, spkiDer } = createIncarnationIdentity();
 const identity = { privateKeyPem: tlsKeyPem, certificatePem: tlsCertificatePem, spkiDer };
@@ -130,9 +130,7 @@ function connect(provider: Guest[1], options: Partial<ClientOptions>): Client {
     prover: {
       evidenceTypes: ['snp', 'tdx'],
       prove: (reportData, signal) =>
-        hardware.run('', signal, async () =>
-          encodeEvidence(await provider.collect(reportData, { signal })),
-        ),
+        hardware.run('', signal, async () => encodeEvidence(await provider.collect(reportData))),
     },
     timeoutMs: OPERATION_MS,
     ...(firstOwners && { firstOwners }),
@@ -220,7 +218,8 @@ class Connections {
 /** Resolves when the sidecar has its first certificate. */
 async function startSidecar(
   { renewMs, checkMs = CHECK_MS }: Extract<PodLoad, { kind: 'sidecars' }>,
-  [name, provider]: Guest = [workload, ownProvider],
+  // A provider makes one report at a time. Behind a shared one, handshakes would time out.
+  [name, provider]: Guest = [workload, simulatedProgramProvider('pods')],
 ): Promise<void> {
   const privateKey = newKey();
   const state = new Connections();
