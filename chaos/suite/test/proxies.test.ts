@@ -113,13 +113,15 @@ it('moves one clock forth and back', { ...needsFaketime, timeout: 240_000 }, asy
   const leader = leaderOf(await untilStatuses(fixture, isWhole));
   const slot = fixture.slots.find((one) => one !== leader) ?? '';
   for (const offsetMs of [HOUR_MS, -HOUR_MS]) {
-    const from = (await logged(slot)).length;
     await fixture.setClock(slot, offsetMs);
     await update();
-    await untilLogged(slot, from, '"generation"');
-    const [line = ''] = (await logged(slot, from)).split('\n');
-    const { time } = JSON.parse(line) as { readonly time: string };
-    expect(Math.abs(Date.parse(time) - Date.now() - offsetMs)).toBeLessThan(HOUR_MS / 2);
+    // Lines from before the change can still arrive, so only the newest update counts.
+    const deviationMs = async (): Promise<number> => {
+      const line = (await logged(slot)).split('\n').findLast((one) => one.includes('"generation"'));
+      const { time } = JSON.parse(line ?? '') as { readonly time: string };
+      return Math.abs(Date.parse(time) - Date.now() - offsetMs);
+    };
+    await expect.poll(deviationMs, { timeout: 60_000 }).toBeLessThan(HOUR_MS / 2);
   }
   await fixture.setClock(slot, 0);
   await untilStatuses(fixture, isWhole);
