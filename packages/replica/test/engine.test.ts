@@ -9,7 +9,6 @@ import {
   encodeMembershipContext,
 } from '../src/membership/membership-context.ts';
 import { decodeEnvelope, encodeEnvelope } from '../src/engine/envelope.ts';
-import { ReadBarrier } from '../src/engine/read-barrier.ts';
 import { Waiters } from '../src/engine/waiters.ts';
 import { World } from '../testing/world.ts';
 
@@ -82,52 +81,6 @@ describe('waiting', () => {
     waiters.rejectAll();
     expect(waiters.size).toBe(0);
   });
-
-  it('for a read never takes an answer to an earlier round (I5)', async () => {
-    const scheduler = new VirtualScheduler();
-    const contexts: Uint8Array[] = [];
-    const barrier = new ReadBarrier({
-      scheduler,
-      nodeId: 1,
-      readIndex: (context) => {
-        contexts.push(context);
-      },
-      retryMs: 100,
-      waitersMax: 10,
-    });
-    const first = barrier.wait(10_000);
-    await scheduler.run(250);
-    // The first round was repeated; its old answer arrives late and confirms nothing.
-    expect(contexts.length).toBe(3);
-    expect(new Set(contexts.map(String)).size).toBe(3);
-    barrier.confirmed(contexts[0] ?? new Uint8Array(), 5);
-    let done = false;
-    void first.then(() => {
-      done = true;
-    });
-    await scheduler.run(1);
-    expect(done).toBe(false);
-    barrier.confirmed(contexts[2] ?? new Uint8Array(), 7);
-    expect(await first).toBe(7);
-  });
-});
-
-it('asks a new leader at once for the reads that the former one owes (I5)', async () => {
-  const scheduler = new VirtualScheduler();
-  const contexts: Uint8Array[] = [];
-  const readIndex = (context: Uint8Array): void => void contexts.push(context);
-  const barrier = new ReadBarrier({ scheduler, nodeId: 1, readIndex, retryMs: 250, waitersMax: 9 });
-  barrier.leaderFound();
-  expect(contexts).toEqual([]);
-  const read = barrier.wait(10_000);
-  barrier.leaderFound();
-  expect(contexts).toHaveLength(2);
-  expect(String(contexts[0])).not.toBe(String(contexts[1]));
-  barrier.confirmed(contexts[0] ?? new Uint8Array(), 5);
-  barrier.confirmed(contexts[1] ?? new Uint8Array(), 7);
-  expect(await read).toBe(7);
-  await scheduler.run(1_000);
-  expect(contexts).toHaveLength(2);
 });
 
 describe('encodings of the driver', () => {

@@ -21,7 +21,7 @@ export interface EnginePart {
   readonly durable?: RecordingDisk;
 }
 
-/** Engines by node id, whose messages take a millisecond. Number 1 campaigns. */
+/** Engines by node id. Number 1 campaigns. */
 export function startEngines(
   voters: readonly number[],
   partOf: (id: number) => EnginePart,
@@ -29,9 +29,12 @@ export function startEngines(
     readonly tuning: object;
     /** Nothing passes from or to these. */
     readonly cut: ReadonlySet<number>;
+    /** The time that a message takes. Default: 1. */
+    readonly delayMs?: number;
     readonly fatal?: (error: unknown) => void;
   },
 ): ReadonlyMap<number, RaftEngine> {
+  const { delayMs = 1 } = options;
   const engines = new Map<number, RaftEngine>();
   for (const id of voters) {
     const { scheduler, subscriber = IDLE, durable = new RecordingDisk() } = partOf(id);
@@ -46,14 +49,14 @@ export function startEngines(
       durable,
       sink: messageSink(
         (to, messages) => {
-          scheduler.after(1, () => {
+          scheduler.after(delayMs, () => {
             if (options.cut.has(id) || options.cut.has(to)) return;
             for (const message of messages) engines.get(to)?.receive(id, message);
           });
           return true;
         },
         async (to, { message, state }) => {
-          await new Promise<void>((resolve) => scheduler.after(1, resolve));
+          await new Promise<void>((resolve) => scheduler.after(delayMs, resolve));
           const receiver = options.cut.has(id) || options.cut.has(to) ? undefined : engines.get(to);
           receiver?.receiveSnapshot(id, message, state);
           return receiver !== undefined;

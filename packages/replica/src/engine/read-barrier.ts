@@ -1,9 +1,11 @@
 /**
- * ReadIndex rounds (I5). Reads that arrive during a round wait for the next one, because a round
- * only covers writes acknowledged before it began. Every round and every retry has a unique id, so
- * a delayed response cannot confirm another round (etcd issue 20418).
+ * ReadIndex rounds (I5). A round only covers writes that were acknowledged before it began, so its
+ * answer confirms only the reads that were already waiting then (etcd issue 20418).
+ *
+ * Rounds are numbered, and a retry is a new round. The number is part of the round's ID, so an
+ * answer counts however late it is, and unanswered rounds take no memory here.
  */
-import { CanonicalWriter, toHex } from '@witan/core';
+import { bytesEqual, CanonicalWriter } from '@witan/core';
 import type { Scheduler } from '../scheduler.ts';
 import { Waiters } from './waiters.ts';
 
@@ -19,13 +21,10 @@ export interface ReadBarrierOptions {
 /** Collects reads into rounds and resolves each with the index that it must wait for. */
 export class ReadBarrier {
   readonly #options: ReadBarrierOptions;
+  /** Reads, by the first round that begins after them. */
   readonly #waiters: Waiters<number, number>;
-  /** Number of the round that new reads join. */
   #nextRound = 1;
-  /** Maps each in-flight context, in hex, to its round. */
-  readonly #contexts = new Map<string, number>();
-  #sequence = 0;
-  #flying = false;
+  /** Set while a round is awaited. New reads then share the next one. */
   #cancelRetry: (() => void) | undefined;
 
   constructor(options: ReadBarrierOptions) {
@@ -36,60 +35,52 @@ export class ReadBarrier {
   /** Resolves with the index that the state must have reached. */
   wait(timeoutMs: number): Promise<number> {
     const answer = this.#waiters.wait(this.#nextRound, timeoutMs, 'REPLICA_NO_LEADER');
-    if (!this.#flying) this.#start();
+    if (this.#cancelRetry === undefined) this.#startRound();
     return answer;
   }
 
   /** A round was confirmed. */
   confirmed(context: Uint8Array, index: number): void {
-    const round = this.#contexts.get(toHex(context));
+    const round = this.#parseContext(context);
     if (round === undefined) return;
-    for (const [key, of] of this.#contexts) if (of <= round) this.#contexts.delete(key);
     for (const key of this.#waiters.keys()) if (key <= round) this.#waiters.resolve(key, index);
-    this.#cancelRetry?.();
-    this.#flying = false;
-    if (this.#waiters.size > 0) this.#start();
+    if (this.#waiters.has(this.#nextRound)) this.#startRound();
+    else if (this.#waiters.size === 0) this.#stopRetrying();
   }
 
-  /** The leader changed: retry pending rounds immediately. */
+  /** The leader changed: retry pending reads immediately. */
   leaderFound(): void {
-    if (!this.#flying) return;
-    this.#cancelRetry?.();
-    this.#again();
+    this.#startRound();
   }
 
   stop(): void {
-    this.#cancelRetry?.();
+    this.#stopRetrying();
     this.#waiters.rejectAll();
   }
 
-  #start(): void {
-    this.#flying = true;
-    const round = this.#nextRound;
+  #startRound(): void {
+    this.#stopRetrying();
+    if (this.#waiters.size === 0) return;
+    const { scheduler, retryMs, readIndex } = this.#options;
+    const context = this.#encodeContext(this.#nextRound);
     this.#nextRound += 1;
-    this.#send(round);
+    this.#cancelRetry = scheduler.after(retryMs, () => this.#startRound());
+    readIndex(context);
   }
 
-  #send(round: number): void {
-    this.#sequence += 1;
-    const context = new CanonicalWriter().u64(this.#options.nodeId).u64(this.#sequence).finish();
-    this.#contexts.set(toHex(context), round);
-    this.#cancelRetry = this.#options.scheduler.after(this.#options.retryMs, () => {
-      this.#again();
-    });
-    this.#options.readIndex(context);
+  #stopRetrying(): void {
+    this.#cancelRetry?.();
+    this.#cancelRetry = undefined;
   }
 
-  #again(): void {
-    if (this.#waiters.size === 0) {
-      this.#flying = false;
-      this.#contexts.clear();
-      return;
-    }
-    // This fresh round may answer every read that waits, also those that came meanwhile.
-    const newest = Math.max(...this.#waiters.keys());
-    this.#nextRound = newest + 1;
-    this.#contexts.clear();
-    this.#send(newest);
+  #encodeContext(round: number): Uint8Array {
+    return new CanonicalWriter().u64(this.#options.nodeId).u64(round).finish();
+  }
+
+  /** @returns the round, or undefined unless this barrier has started it */
+  #parseContext(context: Uint8Array): number | undefined {
+    const round = context.subarray(8).reduce((value, byte) => value * 256 + byte, 0);
+    const isOwn = round < this.#nextRound && bytesEqual(context, this.#encodeContext(round));
+    return isOwn ? round : undefined;
   }
 }
