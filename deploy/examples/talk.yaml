@@ -81,7 +81,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: server
-          image: localhost/witan/cli:0.4.0
+          image: localhost/witan/cli:0.5.0
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
@@ -110,7 +110,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: client
-          image: localhost/witan/cli:0.4.0
+          image: localhost/witan/cli:0.5.0
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }

@@ -10,7 +10,7 @@ import { VALUES } from '../../packages/cli/testing/reference-values.ts';
 import { CHART, openHelm } from '../kubernetes/helm.ts';
 
 const ENTRY = join(import.meta.dirname, '../../packages/cli/src/main.ts');
-const PINNED = `localhost/witan/cli:0.4.0@sha256:${'1'.repeat(64)}`;
+const PINNED = `localhost/witan/cli:0.5.0@sha256:${'1'.repeat(64)}`;
 const CONFIG = `options:
   all: true
   runtime-class: kata-qemu-snp

@@ -15,7 +15,7 @@ import { parseArgs } from 'node:util';
 import { toYaml } from '@witan/kubernetes';
 import { Kubernetes, Owner, until } from '@witan/suite';
 
-const IMAGE = 'localhost/witan/cli:0.4.0';
+const IMAGE = 'localhost/witan/cli:0.5.0';
 const NODE = '/usr/local/bin/node';
 const ADDED_SECONDS_MAX = 2;
 /** The kubelet polls containers at this interval, and starts one init container per poll. */

@@ -10,7 +10,9 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { fromUtf8 } from '@witan/core';
 import {
+  clientOf,
   prepareUpgrade,
   upCluster,
   waitForStatuses,
@@ -19,6 +21,10 @@ import {
 } from '@witan/devcluster';
 import { PROGRAMS, type ProgramSpec } from '@witan/tee-sim';
 import { skipUnless, testData } from '@witan/testkit/needs';
+import { readValues, type Reader } from '../../../packages/cli/src/approvals/read-values.ts';
+import type { CommandContext } from '../../../packages/cli/src/context.ts';
+import { openSigners } from '../../../packages/cli/src/owner-keys/signer.ts';
+import { Revisions } from '../../../packages/cli/src/revisions/store.ts';
 import { runWitan } from '../../support/deployment.ts';
 import { hasCommit, releasedCoordinator, type RecordedState } from '../../support/release.ts';
 
@@ -31,6 +37,8 @@ interface Release extends RecordedState {
   readonly generation?: number;
   /** Whether its manifest lists the Coordinator as it measures when run from the sources. */
   readonly listsItsSources: boolean;
+  /** The held password in each revision of the Helm release `db`, newest first. */
+  readonly passwords?: readonly string[];
 }
 
 const FIRST: Release = {
@@ -55,6 +63,14 @@ const THIRD: Release = {
   hasBackup: true,
 };
 const FOURTH: Release = { ...THIRD, commit: '0da65d28', epoch: 4, generation: 9 };
+const FIFTH: Release = {
+  ...FOURTH,
+  commit: '63c2cc86',
+  epoch: 5,
+  generation: 14,
+  passwords: ['second-test-password', 'first-test-password'],
+};
+const ALL = [FIRST, SECOND, THIRD, FOURTH, FIFTH];
 
 /** The repository's own recordings; see test/releases/record-main.ts. */
 const OWN = globSync(join(import.meta.dirname, '../../releases/*.json')).map((file) => ({
@@ -65,7 +81,7 @@ const OWN = globSync(join(import.meta.dirname, '../../releases/*.json')).map((fi
   archive: file.replace(/json$/, 'tar.xz'),
   needed: {},
 }));
-const EXTERNAL = [FIRST, SECOND, THIRD, FOURTH].map((release) => {
+const EXTERNAL = ALL.map((release) => {
   const { path, needed } = testData(`released/${release.commit}.tar.xz`);
   return { ...release, origin: 'external', archive: path, needed };
 });
@@ -157,6 +173,27 @@ async function recoverWithBuildOf(current: DevCluster): Promise<Record<string, u
   return await recover('--manifest', manifest, '--owner-key', keyOf('alice'));
 }
 
+/** The deploy key reads the revisions, and an owner their held values. */
+async function heldPasswords(current: DevCluster): Promise<readonly string[] | undefined> {
+  const client = await clientOf(current, undefined, 60_000);
+  try {
+    const deployment = await client.getDeployment();
+    if (deployment.kind !== 'settled') throw new Error('the cluster has a manifest');
+    const context = { env: {}, pinned: {} } as CommandContext;
+    const readerOf = async (name: string): Promise<Reader> => {
+      return { context, client, deployment, signers: await openSigners(context, [keyOf(name)]) };
+    };
+    const { all, isDeployer } = await Revisions.of('db', await readerOf('ci'));
+    expect(isDeployer).toBe(true);
+    const name = 'default/db/password';
+    const refs = all.map(({ secrets }) => ({ name, digest: secrets.get(name)?.value }));
+    const values = await readValues(await readerOf('alice'), refs, { propose: false });
+    return values?.map((value) => fromUtf8(value));
+  } finally {
+    client.close();
+  }
+}
+
 async function expectWhole(release: Release): Promise<void> {
   const { transitions } = (await witan('history')) as {
     readonly transitions: readonly { readonly transitionHash: string }[];
@@ -169,6 +206,8 @@ async function expectWhole(release: Release): Promise<void> {
   const receipt = ['receipt', 'verify', join(directory, 'receipt.json')];
   const checked = await runWitan(...receipt, '--config-dir', join(directory, 'config'), '--json');
   expect(checked, checked.stderr).toMatchObject({ code: 0 });
+  if (release.passwords === undefined) return;
+  expect(cluster && (await heldPasswords(cluster))).toEqual(release.passwords);
 }
 
 async function expectReplacedBuildNamed(endpoints: readonly string[]): Promise<void> {
@@ -182,7 +221,7 @@ async function expectReplacedBuildNamed(endpoints: readonly string[]): Promise<v
 
 it('has a recording of each release', () => {
   expect(OWN.map(({ commit }) => commit)).toEqual(
-    expect.arrayContaining([FIRST.commit, SECOND.commit, THIRD.commit, FOURTH.commit]),
+    expect.arrayContaining(ALL.map(({ commit }) => commit)),
   );
 });
 

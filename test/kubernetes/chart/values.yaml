@@ -1,4 +1,4 @@
-image: localhost/witan/cli:0.4.0
+image: localhost/witan/cli:0.5.0
 greeting: hello
 # Generated if empty.
 password: ''

@@ -14,7 +14,7 @@ const UPGRADE = ['--upgrade-from', 'witan-reference-values.json'];
 export function podSpec(script: string, more: object = {}): object {
   const container = {
     name: 'app',
-    image: 'localhost/witan/cli:0.4.0',
+    image: 'localhost/witan/cli:0.5.0',
     command: ['/usr/local/bin/node', '-e', script],
     securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
   };

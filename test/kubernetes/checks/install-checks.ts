@@ -50,7 +50,7 @@ async function helm(...args: readonly string[]): Promise<string> {
 async function deployRenderedChart(owner: Owner): Promise<void> {
   const { namespace } = owner.cluster;
   const values = {
-    image: { repository: 'localhost/witan/cli', tag: '0.4.0' },
+    image: { repository: 'localhost/witan/cli', tag: '0.5.0' },
     service: { port: 8080 },
     podSecurityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
     securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },

@@ -1,6 +1,6 @@
 /** The pods of the mesh test. Their programs use plain HTTP and know nothing of Witan. */
 
-const IMAGE = 'localhost/witan/cli:0.4.0';
+const IMAGE = 'localhost/witan/cli:0.5.0';
 const EXIT_ON_TERM = "process.on('SIGTERM', () => process.exit());";
 const IDLE = `${EXIT_ON_TERM} setInterval(() => {}, 1000)`;
 

@@ -46,7 +46,7 @@ const JOB = {
         containers: [
           {
             name: 'app',
-            image: 'localhost/witan/cli:0.4.0',
+            image: 'localhost/witan/cli:0.5.0',
             command: ['/usr/local/bin/node', '-e', PROGRAM],
             securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
           },

@@ -22,7 +22,7 @@ function imagesIn(yaml: string): ImageConfigs {
 describe('a pod lives under its own policy', () => {
   it.each(['shop.yaml', 'talk.yaml'])('for every pod of %s', async (name) => {
     const pinned = example(name).replaceAll(
-      'localhost/witan/cli:0.4.0',
+      'localhost/witan/cli:0.5.0',
       `localhost/witan/cli@sha256:${'c'.repeat(64)}`,
     );
     const guests = await guestsOf(pinned, imagesIn(pinned));
