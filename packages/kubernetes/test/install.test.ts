@@ -210,6 +210,35 @@ describe.each(CASES)('an installation on %s', (tee, settings) => {
   });
 });
 
+describe('the chart, over running Coordinators (I14)', needsHelm, () => {
+  const MOVED = '--set=nodeSelector.zone=b';
+
+  /** `helm template` finds no objects, so a file takes the place of the lookup. */
+  function errorsOf(running: InstallSettings, partition: number, ...flags: string[]): string {
+    const { spec } = statefulSetIn(installation(running).yaml);
+    const updateStrategy = { rollingUpdate: { partition } };
+    const live = { spec: { ...spec, updateStrategy }, status: { readyReplicas: 5 } };
+    const [chart, path] = [helmChart(SETTINGS, '1.2.3'), 'templates/stateful-set.yaml'];
+    const lookup = 'lookup "apps/v1" "StatefulSet" "shop" "witan"';
+    const template = chart[path]?.replace(lookup, '.Files.Get "live" | fromJson') ?? '';
+    return render({ ...chart, [path]: template, live: JSON.stringify(live) }, (directory) => {
+      const argv = ['template', directory, '--namespace=shop', '--kube-version=1.37.3', ...flags];
+      return spawnSync('helm', argv, { encoding: 'utf8' }).stderr;
+    });
+  }
+
+  it('refuses a new pod template that could delete several of them', () => {
+    expect(errorsOf(SETTINGS, 0, MOVED)).toContain('witan upgrade --helm');
+    expect(errorsOf({ ...SETTINGS, replicas: 3 }, 1)).toContain('witan upgrade --helm');
+  });
+
+  it('accepts the same template, held pods and earlier versions of Kubernetes', () => {
+    expect(errorsOf(SETTINGS, 0)).toBe('');
+    expect(errorsOf({ ...SETTINGS, replicas: 3 }, 3, MOVED)).toBe('');
+    expect(errorsOf(SETTINGS, 0, MOVED, '--kube-version=1.36.0')).toBe('');
+  });
+});
+
 it('mistakes in objects are found', needsSchema, () => {
   const { yaml } = installation(SETTINGS);
   const planted = (before: string, after: string): readonly string[] => {

@@ -72,6 +72,9 @@ const newest = async (): Promise<string> =>
   (await read('values.json')).coordinators[0]?.hostData ?? '';
 const applied = async (): Promise<readonly string[]> =>
   (await kubectl.calls()).lines.filter((line) => line.startsWith('apply --filename'));
+/** The partitions that were set, without dry runs. */
+const partitions = async (): Promise<readonly string[]> =>
+  (await kubectl.calls()).lines.flatMap((line) => /"partition":(\d)}+$/.exec(line)?.[1] ?? []);
 let launches = 0;
 
 async function stop(at: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
@@ -247,6 +250,9 @@ it('changes nothing in a dry run, or when it cannot go on', async () => {
   expect(await change(2, 'scale', '5', ...both())).toContain('--helm');
   await kubectl.has({}, '', { live, refuses: { 'apply --dry-run': 'Error: forbidden' } });
   expect(await change(1, 'scale', '5', ...both())).toContain('CLI_KUBECTL_FAILED');
+  await kubectl.has({}, '', { live, refuses: { patch: 'Error: forbidden' } });
+  expect(await change(1, 'scale', '5', '--no-apply', ...both())).toContain('CLI_KUBECTL_FAILED');
+  expect(await partitions()).toEqual([]);
   await kubectl.has({}, '', { live });
   expect(await read('values.json')).toEqual(before);
 });
@@ -264,7 +270,9 @@ it('scales up as the owners approve, and keeps the pods and all other settings',
   await kubectl.has({}, '', { live: [...live, backups] });
   expect(await change(6, ...scale)).toContain('safe to apply');
   expect(await applied(), 'the backup job learns of them first').toEqual(['apply --filename=-']);
+  expect(await partitions(), 'applying replaces no pod (I14)').toEqual(['3']);
   const yaml = await readFile(path('work', 'coordinators.yaml'), 'utf8');
+  expect(yaml).not.toContain('updateStrategy');
   for (const kept of [IMAGE, 'storage: 9Gi', 'key: by-hand', 'replicas: 5', '/dev/sev-guest'])
     expect(yaml).toContain(kept);
 

@@ -43,6 +43,8 @@ interface Status {
   readonly replicas?: number;
   readonly readyReplicas?: number;
   readonly updatedReplicas?: number;
+  /** The revision of a StatefulSet's current template. */
+  readonly updateRevision?: string;
   readonly availableReplicas?: number;
   readonly desiredNumberScheduled?: number;
   readonly updatedNumberScheduled?: number;

@@ -3,7 +3,9 @@
  * are fixed in the templates, because the reference values must match them. Only the placement,
  * which is not measured, can be set through chart values.
  */
+import { createHash } from 'node:crypto';
 import { assert } from '@witan/core';
+import { INITDATA_ANNOTATION } from '../initdata.ts';
 import { backupObjects } from './backups.ts';
 import { toYaml } from './document.ts';
 import { documents, type Files } from './kustomize.ts';
@@ -53,7 +55,8 @@ export function helmChart(settings: InstallSettings, version: string): Files {
         ...backupObjects(settings, statefulSet(settings).hostData),
       ]),
     ),
-    'templates/stateful-set.yaml': requireNamespace(settings) + statefulSetTemplate(settings),
+    'templates/stateful-set.yaml':
+      requireNamespace(settings) + requirePartition(settings) + statefulSetTemplate(settings),
     ...(settings.tee === 'simulated' && {
       'templates/runtime-class.yaml': runtimeClassTemplate(),
       'templates/secret.yaml': escape(toYaml(simulatedSecret(settings))),
@@ -82,6 +85,40 @@ function requireNamespace({ namespace }: InstallSettings): string {
     `This chart was generated for the namespace ${namespace}. ` +
     `Pass --namespace ${namespace} to helm, or another --namespace to witan install.`;
   return `{{- if ne .Release.Namespace "${namespace}" }}{{ fail "${message}" }}{{ end }}\n`;
+}
+
+/**
+ * From Kubernetes 1.37, a new pod template without a partition lets one slow election delete all
+ * old replicas (I14). `witan upgrade` raises the partition before it writes the chart.
+ */
+function requirePartition(settings: InstallSettings): string {
+  const { name, namespace, replicas } = settings;
+  if (replicas === 1) return '';
+  const message =
+    'This change replaces the Coordinators, and Kubernetes could delete all of them at once. ' +
+    'Make it with witan upgrade --helm DIR; see docs/operate/upgrade.md.';
+  const initdata = `index $pod.metadata.annotations "${INITDATA_ANNOTATION}" | sha256sum`;
+  const digest = createHash('sha256').update(statefulSet(settings).annotation).digest('hex');
+  const changes = [
+    `(ne (${initdata}) "${digest}")`,
+    ...Object.keys(NO_PLACEMENT).map(
+      (field) => `(ne (toJson (or $pod.spec.${field} "")) (toJson (or .Values.${field} "")))`,
+    ),
+  ];
+  return [
+    'if semverCompare ">=1.37.0-0" .Capabilities.KubeVersion.Version',
+    `$live := lookup "apps/v1" "StatefulSet" "${namespace}" "${name}"`,
+    'if dig "status" "readyReplicas" 0 $live',
+    '$pod := $live.spec.template',
+    '$partition := dig "rollingUpdate" "partition" $live.spec.replicas $live.spec.updateStrategy',
+    `if and (lt $partition $live.spec.replicas) (or ${changes.join(' ')})`,
+    `fail "${message}"`,
+    'end',
+    'end',
+    'end',
+  ]
+    .map((action) => `{{- ${action} }}\n`)
+    .join('');
 }
 
 /** All simulated installations share the RuntimeClass, so no release may take or delete it. */

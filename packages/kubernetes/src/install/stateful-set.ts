@@ -117,6 +117,7 @@ function describe(settings: Described, annotation: string | undefined): Explaine
       spec: {
         serviceName: `${settings.name}-peers`,
         replicas: settings.replicas,
+        // No updateStrategy: `witan upgrade` owns the partition, and an apply must not reset it.
         podManagementPolicy: 'Parallel',
         selector: { matchLabels: selectorOf(settings) },
         template: {

@@ -17,8 +17,8 @@ export function slotsDown(
 }
 
 /**
- * A rolling update starts at the last pod, and waits only for the pods that it has replaced. So
- * only the last slots may be down: otherwise it stops a second replica.
+ * A partition releases the pods from the last to the first. So only the last slots may be down:
+ * reaching an earlier one would stop a second replica.
  *
  * @throws CliError CLI_UPGRADE_BLOCKED
  */

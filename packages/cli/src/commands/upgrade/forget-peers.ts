@@ -5,9 +5,9 @@
  */
 import type { ClusterMember, MembersAnswer } from '@witan/client';
 import { fieldsOf } from '@witan/core';
-import type { KubeObject } from '../../kubernetes/objects.ts';
+import { initdataOf, type KubeObject } from '../../kubernetes/objects.ts';
 import type { PreparedInstallation } from '../../installation/resolve.ts';
-import { blocked, countUpdated } from '../../installation/live.ts';
+import { blocked, isReady } from '../../installation/live.ts';
 import type { ClusterState } from './owners.ts';
 
 /** Entries for `peers` that accept only the current members. */
@@ -33,7 +33,9 @@ export function trustedVoters(
   const listed = new Set(settings.peers.flatMap((entry) => fieldsOf(entry)['incarnations']));
   return members.filter(({ slot, incarnation, role, reachable }) => {
     const own = pods.filter(({ metadata }) => metadata.name === slot);
-    const isNew = countUpdated(own, installation.hostData) > 0;
+    const isNew = own.some(
+      (pod) => isReady(pod) && initdataOf(pod)?.digest === installation.hostData,
+    );
     return role !== 'learner' && reachable && (isNew || listed.has(incarnation));
   });
 }

@@ -6,7 +6,7 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { pause, type MembersAnswer, type ReplicaStatus } from '@witan/client';
-import { clip, CodedError, printable } from '@witan/core';
+import { clip, printable } from '@witan/core';
 import { usesProcessorKey } from '@witan/keys';
 import { objectsOf, readSources } from '@witan/kubernetes';
 import { memoryOf, slotsOf } from '@witan/kubernetes/settings';
@@ -47,15 +47,7 @@ import { fetchValues, publishValues } from '../../workspace/published.ts';
 import { clusterOptionsIn, openWorkspace, type Workspace } from '../../workspace/workspace.ts';
 import { requireHealthy, slotsDown, workloadsAtRisk } from './checks.ts';
 import { joiningProblems } from '../../checks/joining.ts';
-import { isLimited, moveLeadership } from './forget-peers.ts';
-import {
-  blocked,
-  countUpdated,
-  readLive,
-  waitForRollout,
-  type Live,
-  type Named,
-} from '../../installation/live.ts';
+import { blocked, readLive, type Live, type Named } from '../../installation/live.ts';
 import {
   Owners,
   waiting,
@@ -63,6 +55,8 @@ import {
   type ClusterState,
   type OwnerOptions,
 } from './owners.ts';
+import { holdPods } from './partition.ts';
+import { isReplaced, replaceReplicas } from './replace.ts';
 import { changesPlacement, chooseTarget, outdated, type Target } from './target.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
 
@@ -99,7 +93,6 @@ interface Step {
 }
 
 const POLL_INTERVAL_MS = 250;
-const LEADER_CHECK_MS = 10_000;
 
 /** @throws CliError CLI_UPGRADE_WAITING, CLI_UPGRADE_BLOCKED, and those of the steps */
 export async function upgrade(
@@ -224,10 +217,7 @@ function planOf(job: Job, { deployment: { manifest }, members }: ClusterState): 
     (job.options.memory === undefined || live.memory === memoryOf(target.settings)) &&
     (!comparesPlacement || isDeepStrictEqual(live.placement, target.settings.placement));
   const isRolledOut =
-    isApplied &&
-    countUpdated(live.pods, hostData) === slots.length &&
-    live.pods.length === slots.length &&
-    slotsDown(members, slots).length === 0;
+    isApplied && isReplaced(live, target) && slotsDown(members, slots).length === 0;
   const both = withTarget(manifest, target);
   return [
     {
@@ -311,6 +301,7 @@ async function checkBefore(
     throw missingOption({ option: '--helm', expected, found: 'nothing' }, next);
   }
   requireHealthy(members, slots);
+  await holdPods(steps, live.statefulSet, '--dry-run=server');
   if (!appliesItself(options)) return;
   const argv = ['apply', '--dry-run=server', '--filename=-'];
   const { ok, errors } = await steps.query(argv, objectsOfYaml(target));
@@ -405,6 +396,7 @@ async function apply(job: Job): Promise<void> {
     // Before any replica is replaced, because the last step can wait days for other owners.
     return refreshBackups(job, manifest);
   });
+  await holdPods(steps, job.live.statefulSet);
   if (options.helm !== undefined || options.kustomize !== undefined) {
     throw waiting(
       'the objects are safe to apply now',
@@ -425,19 +417,8 @@ async function refreshBackups({ steps, target }: Job, manifest: ValidatedManifes
 }
 
 async function rollOut(job: Job): Promise<void> {
-  const { steps, owners, live, target, slots } = job;
-  const goal = { hostData: target.installation.hostData, replicas: slots.length };
-  let checkAtMs = 0;
-  await waitForRollout(steps, live, goal, async (pods) => {
-    if (!target.settings.peers.some(isLimited) || performance.now() < checkAtMs) return;
-    try {
-      await owners.withCluster((state) => moveLeadership(state, target, pods));
-    } catch (error) {
-      // Replicas come and go during a rollout, which has its own timeout.
-      if (!(error instanceof CodedError) || error.code === 'CLI_UPGRADE_BLOCKED') throw error;
-    }
-    checkAtMs = performance.now() + LEADER_CHECK_MS;
-  });
+  const { owners, slots } = job;
+  await replaceReplicas(job);
   await owners.withCluster((state) =>
     waitForMembers(job, state, (members) => slotsDown(members, slots).length === 0),
   );
