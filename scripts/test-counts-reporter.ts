@@ -1,19 +1,14 @@
 /**
  * A vitest reporter that writes counts, failed and skipped tests and durations as JSON to the file
  * that WITAN_TEST_COUNTS names. run-tests.ts prints them. If the run is terminated, the reporter
- * itself prints the failures so far and the files that are still running.
+ * itself prints the failures so far and the files that are still running. For `npm run release`, it
+ * also reports each file as a scenario.
  */
 import { writeFileSync } from 'node:fs';
-import { basename } from 'node:path';
-import type { Reporter, SerializedError, TestCase, TestModule } from 'vitest/node';
-
-/** Skipped tests of one file that have the same suite and reason. */
-export interface Skip {
-  readonly file: string;
-  readonly count: number;
-  readonly suite: string;
-  readonly reason: string;
-}
+import { basename, relative } from 'node:path';
+import type { Reporter, SerializedError, TestCase, TestModule, Vitest } from 'vitest/node';
+import { reportScenario } from '../test/support/results.ts';
+import { judgeSkips, type Skip } from './test-skips.ts';
 
 /** Wall-clock time of one file: loading its modules, and running its hooks and tests. */
 interface Duration {
@@ -36,8 +31,13 @@ export interface TestReport {
 class TestCountsReporter implements Reporter {
   /** The files that have started, by ID. Collecting a file's tests replaces its module. */
   readonly #started = new Map<string, { readonly module: TestModule; readonly sinceMs: number }>();
+  readonly #resultsFile = process.env['WITAN_TEST_RESULTS'];
+  #vitest: Vitest | undefined;
 
-  onInit(): void {
+  onInit(vitest: Vitest): void {
+    this.#vitest = vitest;
+    // A test may start another test run, whose results are not these.
+    delete process.env['WITAN_TEST_RESULTS'];
     // Vitest's own listener exits the process.
     process.prependOnceListener('SIGTERM', () => {
       for (const { module, sinceMs } of this.#started.values()) {
@@ -55,7 +55,32 @@ class TestCountsReporter implements Reporter {
     this.onTestModuleQueued(module);
   }
 
+  onTestModuleEnd(module: TestModule): void {
+    const [failure] = failuresOf(module);
+    const { file: name, loadMs, runMs } = durationOf(module);
+    const outcome =
+      failure === undefined
+        ? judgeSkips(skipsOf(module), process.env['WITAN_LONG_TESTS'] === '1')
+        : ({ result: 'failed', detail: failure.slice(name.length + 2).trim() } as const);
+    reportScenario({ name, ...outcome, seconds: (loadMs + runMs) / 1000 }, this.#resultsFile);
+    // An interrupted run never ends, but its results are kept.
+    this.#reportUnhandled(this.#vitest?.state.getUnhandledErrors() as SerializedError[], []);
+  }
+
+  /** An unhandled error fails the file that it names, or else all of `modules`. */
+  #reportUnhandled(errors: readonly SerializedError[], modules: readonly TestModule[]): void {
+    for (const error of errors) {
+      const path = error['VITEST_TEST_PATH'];
+      const detail = `unhandled error: ${summaryOf([error])}`;
+      for (const file of typeof path === 'string' ? [path] : modules.map((one) => one.moduleId)) {
+        const name = relative('.', file);
+        reportScenario({ name, result: 'failed', detail, seconds: 0 }, this.#resultsFile);
+      }
+    }
+  }
+
   onTestRunEnd(modules: readonly TestModule[], errors: readonly SerializedError[]): void {
+    this.#reportUnhandled(errors, modules);
     const unhandled = errors.map((error) => `unhandled error: ${summaryOf([error])}`);
     const failures = [...modules.flatMap(failuresOf), ...unhandled];
     const report: TestReport = {

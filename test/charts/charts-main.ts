@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startNode } from '../kata/cluster.ts';
 import { step, type Scenario } from '../kata/rig.ts';
-import { CACHE, exitWith, isolate, play, print, RUN_OPTIONS, RUN_USAGE } from '../kata/runner.ts';
+import { CACHE, exitWith, isolate, play, RUN_OPTIONS, RUN_USAGE } from '../kata/runner.ts';
 import { APPLICATIONS, select } from './applications/index.ts';
 import { runControl } from './control.ts';
 import { runSimulated } from './mesh.ts';
@@ -43,9 +43,8 @@ async function main(): Promise<number> {
     throw new Error(`there is no scenario ${values.scenario}; see --help`);
   const missing = await missingFor(charts, [...applications.keys()]);
   if (missing !== undefined) {
-    print(`SKIPPED test:charts: ${missing}`);
-    print(`0 passed, 0 failed, ${scenarios.length} skipped`);
-    return 0;
+    const skips = scenarios.map(([name]) => [name, () => Promise.resolve(missing)] as const);
+    return await play(undefined, skips, { ...values, hold: false });
   }
   if (values.inside === undefined) return await isolate(values, [PREPARE_IMAGES]);
   const workspace = { cache: CACHE, directory: values.inside };

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describeError } from '@witan/core';
+import { reportScenario, type ScenarioResult } from '../support/results.ts';
 import { REPOSITORY, type Scenario } from './rig.ts';
 
 export const CACHE: string = join(
@@ -48,13 +49,18 @@ export async function play<Given>(
   const counts = { passed: 0, failed: 0, skipped: 0 };
   for (const [name, scenario] of scenarios) {
     print(name);
+    const startedMs = performance.now();
+    const end = (result: ScenarioResult['result'], detail: string): void => {
+      counts[result] += 1;
+      if (result !== 'passed') print(`${result.toUpperCase()} ${name}: ${detail}`);
+      reportScenario({ name, result, detail, seconds: (performance.now() - startedMs) / 1000 });
+    };
     try {
       const reason = await scenario(rig);
-      if (typeof reason === 'string') print(`SKIPPED ${name}: ${reason}`);
-      counts[typeof reason === 'string' ? 'skipped' : 'passed'] += 1;
+      if (typeof reason === 'string') end('skipped', reason);
+      else end('passed', '');
     } catch (error) {
-      counts.failed += 1;
-      print(`FAILED ${name}: ${describeError(error)}`);
+      end('failed', describeError(error));
     }
   }
   print(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);

@@ -3,30 +3,12 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { parseCommandLine } from '../support/command-line.ts';
+import { reportScenario } from '../support/results.ts';
 import { startCapture } from './host.ts';
 import { enterNamespaces, findProgram, hasPythonModule, PYTHON } from './machine.ts';
-import { APPLICATIONS } from './scenarios/applications.ts';
-import { CALLS } from './scenarios/calls.ts';
-import { CHANGES } from './scenarios/changes.ts';
-import { EXCEPTIONS } from './scenarios/exceptions.ts';
-import { FAILURES } from './scenarios/failures.ts';
-import { HOSTILE_HOST } from './scenarios/hostile-host.ts';
-import { HTTPS } from './scenarios/https.ts';
-import { KUBERNETES } from './scenarios/kubernetes.ts';
-import { PROGRAMS } from './scenarios/programs.ts';
+import { SCENARIOS } from './scenarios/index.ts';
 import { MeshFixture, type Scenario } from './fixture.ts';
 
-const SCENARIOS = {
-  ...PROGRAMS,
-  ...KUBERNETES,
-  ...HOSTILE_HOST,
-  ...FAILURES,
-  ...EXCEPTIONS,
-  ...HTTPS,
-  ...CALLS,
-  ...CHANGES,
-  ...APPLICATIONS,
-};
 const ALWAYS_NEEDED = ['ip', 'ss', 'nft', 'nsenter', 'setpriv', 'socat', 'tcpdump', 'curl'];
 const USAGE = `Usage: npm run test:mesh -- [SCENARIO...]
 
@@ -57,12 +39,14 @@ async function main(
   let failed = 0;
   for (const [name, scenario] of selected) {
     const startMs = performance.now();
+    const seconds = (): number => Math.round((performance.now() - startMs) / 1000);
     try {
       const text = await play(fixture, scenario);
-      const seconds = Math.round((performance.now() - startMs) / 1000);
-      process.stdout.write(`ok     ${name} (${seconds} s): ${text}\n`);
+      reportScenario({ name, result: 'passed', detail: '', seconds: seconds() });
+      process.stdout.write(`ok     ${name} (${seconds()} s): ${text}\n`);
     } catch (error) {
       failed += 1;
+      reportScenario({ name, result: 'failed', detail: String(error), seconds: seconds() });
       process.stdout.write(`FAILED ${name}: ${inspect(error)}\n`);
       for (const { name: pod, log } of fixture.pods) {
         process.stdout.write(`--- ${pod}\n${log.split('\n').slice(-12).join('\n')}`);

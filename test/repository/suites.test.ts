@@ -56,7 +56,7 @@ describe('external test data', () => {
   it.each(['', 'none'])('is skipped with a reason when the directory is "%s"', (directory) => {
     expect(testData('absent', directory).needed).toEqual({
       skip: true,
-      meta: { skipReason: 'test data absent is missing; see WITAN_TEST_DATA in CONTRIBUTING.md' },
+      meta: { skipReason: 'test data absent is not published' },
     });
   });
 });

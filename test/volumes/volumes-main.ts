@@ -1,21 +1,7 @@
 /** `npm run test:volumes`: encrypted volumes under a real kernel, with a development cluster. */
-import { fencing, gate } from './gate.ts';
-import { growth } from './growth.ts';
-import { powerCuts } from './power-cuts.ts';
+import { SCENARIOS } from './scenarios.ts';
 import { startSession, WRAPPER_USAGE, wrapperOf } from './session.ts';
-import { severalClaims } from './several-claims.ts';
-import { refusals, tampering } from './tampering.ts';
 import { parseCommandLine } from '../support/command-line.ts';
-
-const SCENARIOS = {
-  refusals,
-  tampering,
-  gate,
-  fencing,
-  growth,
-  'several-claims': severalClaims,
-  'power-cuts': powerCuts,
-};
 
 const USAGE = `Usage: npm run test:volumes -- [OPTION]... [SCENARIO]...
 

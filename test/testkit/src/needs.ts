@@ -19,6 +19,12 @@ export function publicDataCache(): string {
   return resolve(homedir(), '.cache/witan/test-data', digest.slice(0, 16));
 }
 
+function isPublished(name: string): boolean {
+  const sources = JSON.parse(readFileSync(PUBLIC_DATA_INDEX, 'utf8')) as { files: object }[];
+  const files = sources.flatMap((source) => Object.keys(source.files));
+  return files.some((file) => `vectors/${file}/`.startsWith(`${name}/`));
+}
+
 /** Options for vitest's `describe` and `it`. `npm test` prints the reason of every skip. */
 export interface SkipOptions {
   readonly skip: boolean;
@@ -57,6 +63,9 @@ export function testData(
   if (!exists && !['', NONE, PUBLIC].includes(directory)) {
     throw new Error(`test data ${path} is missing; add it, or set WITAN_TEST_DATA=${NONE}`);
   }
-  const reason = `test data ${name} is missing; see WITAN_TEST_DATA in CONTRIBUTING.md`;
+  const reason =
+    exists || isPublished(name)
+      ? `test data ${name} is missing; see WITAN_TEST_DATA in CONTRIBUTING.md`
+      : `test data ${name} is not published`;
   return { path, exists, needed: skipUnless(exists, reason) };
 }
