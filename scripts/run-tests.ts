@@ -5,7 +5,7 @@
  * it belongs to. Prints the skipped and failed tests and, last, `N passed, N failed`. Exits with
  * code 1 unless at least one test passed and none failed.
  */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
@@ -68,18 +68,8 @@ function printSkips(name: string, { skips }: TestReport): void {
   console.log(`${countOf(skips)} skipped${isListed ? '' : `; ${file} lists them`}`);
 }
 
-/**
- * The CLI reads `dist/images.json`, and a build removes an outdated one. If the package test were
- * the first to build, the initializer's image would change in the middle of other tests.
- */
-function removeOutdatedImageList(): void {
-  if (!existsSync(join(root, 'dist/images.json'))) return;
-  execFileSync(process.execPath, [join(root, 'scripts/build/build-main.ts')], { stdio: 'inherit' });
-}
-
 function main([name, ...argv]: readonly string[]): number {
   const suite = name === 'e2e' ? 'e2e' : 'fast';
-  if (suite === 'e2e') removeOutdatedImageList();
   const { filter, options } = parseCLI(['vitest', 'run', ...argv], { allowUnknownOptions: true });
   const isWholeSuite = filter.length === 0 && options.project === undefined;
   const projects = isWholeSuite ? SUITES[suite].map((project) => `--project=${project}`) : [];

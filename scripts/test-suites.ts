@@ -65,7 +65,7 @@ export const SLOW: readonly string[] = [
   'test/bench/test/**',
   'test/fuzz/fuzz.test.ts',
   'test/mutants/**',
-  'test/repository/{commands,interrupted,reference,release,released,tools}.test.ts',
+  'test/repository/{commands,interrupted,reference,release,release-inputs,released,tools}.test.ts',
   'test/volumes/protocol.test.ts',
 ];
 

@@ -1,83 +1,67 @@
-/** `npm run release`; see docs/development/release.md. */
-import { join, resolve } from 'node:path';
+/** `npm run release`; see docs/development/test-tiers.md and release.md. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { parseCommandLine } from '../../test/support/command-line.ts';
-import {
-  attemptsOf,
-  commitOf,
-  describeSuite,
-  hasPassed,
-  ReleaseProblem,
-  runSuites,
-} from './run.ts';
-import { suitesOf } from './suites.ts';
+import { findStatus, openFindings, readAttempts, type Status } from './attempts.ts';
+import { OPTIONS, OPTIONS_USAGE, readCommit, runCommand } from './command.ts';
+import { Snapshot } from './inputs.ts';
+import type { Run } from './run.ts';
+import { runRelease } from './schedule.ts';
+import { countStates, describeSoak, describeSuite } from './status.ts';
+import { select, type Suite } from './suite.ts';
+import { listSuites } from './suites.ts';
 
 const USAGE = `Usage: npm run release -- [options]
 
-Runs every test suite on the current commit, and builds the files to publish. It publishes nothing.
-Run it again to resume: suites that have passed on this commit are not repeated.
+Runs the release tier with fixed seeds, and builds the files to publish. It publishes nothing.
+A scenario that has passed is repeated only when its inputs change.
 
-  --status         list the suites with their results, and run nothing
-  --only NAME,...  run only these suites
-  --out DIR        keep results and artifacts in DIR/COMMIT (default: tmp/release)
-  --load-images COMMAND, --stop-node COMMAND, --start-node COMMAND, --release DIR
-                   as for npm run test:kubernetes
-  --wrapper COMMAND
-                   as for npm run test:volumes
+${OPTIONS_USAGE}
 
-Exit codes: 0 every suite has passed, 1 one has failed, was skipped or has not run,
-2 invalid options or uncommitted changes, 130 interrupted.
+Exit codes: 0 ready to release, 1 not ready, 2 invalid options or the images do not build,
+130 interrupted.
 
-Example: npm run release -- --only gates,artifacts
+Example: npm run release -- --only gates,e2e:packages/cli,kata-native:shop
 `;
 
-const OPTIONS = {
-  status: { type: 'boolean', default: false },
-  only: { type: 'string' },
-  out: { type: 'string', default: 'tmp/release' },
-  'load-images': { type: 'string' },
-  'stop-node': { type: 'string' },
-  'start-node': { type: 'string' },
-  release: { type: 'string' },
-  wrapper: { type: 'string' },
-  help: { type: 'boolean', default: false },
-} as const;
+const { values } = parseCommandLine({ options: OPTIONS }, USAGE);
 
-const root = join(import.meta.dirname, '../..');
-const stop = new AbortController();
-
-async function main(): Promise<number> {
-  const { values } = parseCommandLine({ options: OPTIONS }, USAGE);
-  if (values.help) {
-    console.log(USAGE);
-    return 0;
+/** Judges the working tree as it is now, which may differ from the one that was tested. */
+function report({ root, directory, print }: Run): number {
+  const [tree, commit, attempts] = [new Snapshot(root), readCommit(root), readAttempts(directory)];
+  const suites = listSuites(values, { root, directory, commit });
+  const statuses = (suite: Suite): readonly Status[] =>
+    suite.scenarios.map((scenario) => findStatus(tree, attempts, suite, scenario));
+  const isWholeTier = values.only === undefined;
+  print(`Results in ${directory}:`);
+  for (const suite of select(suites, 'release', values.only)) {
+    print(describeSuite(suite.name, statuses(suite), isWholeTier ? 3 : Infinity).join('\n'));
   }
-  const commit = commitOf(root);
-  const candidate = { root, commit, directory: resolve(values.out, commit) };
-  const suites = suitesOf(values, join(candidate.directory, 'artifacts'));
-  const names = suites.map(({ name }) => name);
-  const wanted = values.only?.split(',') ?? names;
-  const unknown = wanted.find((name) => !names.includes(name));
-  if (unknown !== undefined) {
-    throw new ReleaseProblem(`there is no suite "${unknown}"; choose from ${names.join(', ')}`);
+  const findings = openFindings(suites, attempts).length;
+  if (isWholeTier || findings > 0) print(describeSoak(suites, attempts).join('\n'));
+  // A scenario of the soak tier need not run, but it must not have failed.
+  const required = suites.flatMap((suite) =>
+    statuses(suite).filter(
+      ({ state }, index) => state === 'failed' || suite.scenarios[index]?.tiers.includes('release'),
+    ),
+  );
+  const isReady = findings === 0 && required.every(({ state }) => state === 'passed');
+  if (!values.status && !commit.endsWith('-dirty')) {
+    const results = { commit, attempts: required.flatMap((status) => status.attempts) };
+    mkdirSync(join(directory, commit), { recursive: true });
+    writeFileSync(join(directory, commit, 'results.json'), JSON.stringify(results, null, 2));
   }
-  const selected = suites.filter(({ name }) => wanted.includes(name));
-  if (!values.status) await runSuites(candidate, selected, stop.signal, console.log);
-  const attempts = await attemptsOf(candidate);
-  console.log(`\nResults in ${candidate.directory}:`);
-  for (const suite of suites) console.log(`  ${describeSuite(suite, attempts)}`);
-  const open = suites.filter((suite) => !hasPassed(suite, attempts)).length;
-  const verdict = open === 0 ? 'Ready to release' : 'Not ready to release';
-  console.log(`${verdict}: ${suites.length - open} of ${suites.length} suites have passed.`);
-  return open === 0 ? 0 : 1;
+  const counts = countStates(required.map(({ state }) => state));
+  const soak = findings === 0 ? '' : `; ${findings} failed in the soak tier`;
+  print(`${isReady ? 'Ready' : 'Not ready'} to release: ${counts}${soak}.`);
+  return isReady ? 0 : 1;
 }
 
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stop.abort());
-process.exitCode = await main().catch((error: unknown) => {
-  if (stop.signal.aborted) {
-    console.error('Interrupted. Run the same command again to resume.');
-    return 130;
-  }
-  if (!(error instanceof ReleaseProblem)) throw error;
-  console.error(`release: ${error.message}`);
-  return 2;
-});
+if (values.help) console.log(USAGE);
+else {
+  process.exitCode = await runCommand('release', values.out, async (run) => {
+    const selected = select(listSuites(values, run), 'release', values.only);
+    if (!values.status) await runRelease(run, selected);
+    return report(run);
+  });
+}
