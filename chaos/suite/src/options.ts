@@ -21,7 +21,7 @@ Usage: npm run chaos -- [options]
                         "kind load image-archive {}"; omit it if they are already loaded
   --stop-node COMMAND   with kubernetes: switches the node {} off, such as "docker stop {}"
   --start-node COMMAND  switches it on again; without both no node is stopped
-  --short               only the scenarios of the short run, which is part of CI
+  --short               only the scenarios of the short run
   --etcd                compare downtime with etcd under the same faults; alone, or after
                         the scenarios that --scenario or --short choose, and for as long
   --out DIR             where chaos.json and chaos.html are written (chaos-report)

@@ -10,7 +10,7 @@ export interface Scenario {
   readonly purpose: string;
   /** A fixture that lacks one of these does not play it. */
   readonly needs: readonly Ability[];
-  /** Whether it belongs to the short run, which is part of CI. */
+  /** Whether it belongs to the short run, which is part of `npm run test:e2e`. */
   readonly isShort: boolean;
   /**
    * One round. Leaves the cluster whole; the suite repeats it until the scenario's time is over.
