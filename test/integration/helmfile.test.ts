@@ -33,6 +33,7 @@ describe('helmfile', { ...needed, timeout: 500_000 }, () => {
       NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
       KUBECONFIG: host.path('kubeconfig'),
       WITAN_CONFIG_HOME: host.path('config'),
+      WITAN_IMAGES: process.env['WITAN_IMAGES'],
       WITAN_HELM_OPTIONS: options.map((word) => `"${word}"`).join(' '),
     };
     await promisify(execFile)('helmfile', ['--helm-binary', WITAN_HELM, verb], { cwd, env });

@@ -24,6 +24,7 @@ async function runBlocks(blocks: readonly string[]): Promise<string> {
     NODE: process.execPath,
     NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(cwd, 'cache'),
     WITAN,
+    WITAN_IMAGES: process.env['WITAN_IMAGES'],
   };
   const shell = async (script: string): Promise<string> => {
     const argv = ['-euc', `${NPX}\nexec 2>&1\n${script}`];

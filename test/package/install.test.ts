@@ -2,12 +2,14 @@
 import { spawnSync } from 'node:child_process';
 import {
   copyFileSync,
+  cpSync,
   globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -48,8 +50,23 @@ function succeed(command: string, args: readonly string[], cwd?: string): string
   return stdout;
 }
 
+/** A directory to pack, in which npm's `prepare` builds without touching the checkout's `dist`. */
+function stage(): string {
+  const staged = join(folder, 'staged');
+  for (const name of ['package.json', '.gitignore', 'CHANGELOG.md', 'deploy', 'scripts']) {
+    cpSync(join(ROOT, name), join(staged, name), { recursive: true });
+  }
+  symlinkSync(join(ROOT, 'node_modules'), join(staged, 'node_modules'));
+  writeFileSync(
+    join(staged, 'scripts/build/build-main.ts'),
+    `import { buildInto } from ${JSON.stringify(join(ROOT, 'scripts/build/build.ts'))};
+    await buildInto(${JSON.stringify(ROOT)}, ${JSON.stringify(join(staged, 'dist'))});`,
+  );
+  return staged;
+}
+
 beforeAll(() => {
-  succeed('npm', ['pack', '--silent', '--pack-destination', folder], ROOT);
+  succeed('npm', ['pack', '--silent', '--pack-destination', folder], stage());
   mkdirSync(user);
   writeFileSync(join(user, 'package.json'), '{"type":"module"}');
   const options = ['--offline', '--no-audit', '--no-fund', '--loglevel=error'];

@@ -29,7 +29,7 @@ const NAME = /^[a-z0-9][a-zA-Z0-9._:/-]*$/;
  * Reads the list: the one that `WITAN_IMAGES` names, else that of the installed package or of the
  * checkout.
  *
- * @param env `WITAN_IMAGES` is looked up in it
+ * @param env `WITAN_IMAGES` is looked up in it, and then in the environment of the process
  * @param registry put in place of `localhost/witan`, for images that were pushed elsewhere
  * @returns undefined where images were never built
  * @throws CliError CLI_FILE_UNREADABLE, CLI_IMAGES_INVALID, CLI_USAGE
@@ -44,7 +44,7 @@ export async function readImages(
     const fields = { option: '--registry', expected, found: registry };
     throw wrongOption(fields);
   }
-  const named = env['WITAN_IMAGES'];
+  const named = env['WITAN_IMAGES'] ?? process.env['WITAN_IMAGES'];
   const path = named === undefined || named === '' ? defaultPath() : named;
   try {
     return entriesOf(await readText(path, 'list of images'), path, prefix);

@@ -43,3 +43,7 @@ it.each([
   const env = { WITAN_IMAGES: await desk.write('images.json', list) };
   await expect(readImages(env)).rejects.toMatchObject({ code: 'CLI_IMAGES_INVALID' });
 });
+
+it('gives tests an empty list, whatever the checkout has built', async () => {
+  expect(await readImages({})).toEqual(new Map());
+});

@@ -232,7 +232,8 @@ async function inDirectory(argv: readonly string[], input: string): Promise<{ st
   await desk.write('web.yaml', input);
   await desk.write('witan-reference-values.json', VALUES);
   const main = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
-  const env = { HOME: desk.directory, NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] };
+  const { NODE_COMPILE_CACHE, WITAN_IMAGES } = process.env;
+  const env = { HOME: desk.directory, NODE_COMPILE_CACHE, WITAN_IMAGES };
   const options = { cwd: desk.directory, env };
   return await new Promise((resolve, reject) => {
     const args = [main, 'generate', ...argv, '--owner', 'alice.pub.pem', '--json', '--no-policy'];
