@@ -50,7 +50,8 @@ export class Pipeline {
     installation.provideImages([IMAGE, build.initializerImage]);
     await this.#kubernetes.start({ 'authorization-mode': 'RBAC' });
     // Vault also listens on the next port, so it starts last.
-    const address = `127.0.0.1:${(await freePorts(1)).join()}`;
+    // Vault also listens on the next port.
+    const address = `127.0.0.1:${(await freePorts(2))[0]}`;
     this.#env = {
       PATH: `${this.#path('bin')}:${process.env['PATH']}`,
       HOME: this.#directory,

@@ -14,8 +14,7 @@ setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
 it('releases an outgoing connection, however it has ended', async () => {
-  const [busy, gone] = [await serve({ limits: { queuedMax: 0 } }), await serve()];
-  await gone.server.close(0);
+  const busy = await serve({ limits: { queuedMax: 0 } });
   const { signal } = new AbortController();
   // Every part of a connection can reach its identity.
   const identities = new Map<string, WeakRef<object>>();
@@ -29,7 +28,7 @@ it('releases an outgoing connection, however it has ended', async () => {
   const silent = { ...prover(), prove: () => new Promise<never>(() => undefined) };
   const forged = { ...prover(), prove: () => Promise.resolve(new Uint8Array(8)) };
   for (const [code, options] of Object.entries({
-    CONNECT_FAILED: { address: gone.address },
+    CONNECT_FAILED: { address: '127.0.0.1:1' },
     PEER_OVERLOADED: { asksAdmission: true },
     PEER_REFUSED: { prover: forged },
     HANDSHAKE_DEADLINE_EXCEEDED: { prover: silent, timeoutMs: 200 },

@@ -2,6 +2,7 @@
 import { readdir } from 'node:fs/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { COORDINATOR, Fixture, makeOwner } from '@witan/client/testing';
+import { freePorts } from '@witan/devcluster/servers';
 import { DEAD, useClusterDesk } from '../support/cluster-desk.ts';
 
 const SIMULATED = /^SIMULATED TEE/m;
@@ -144,9 +145,10 @@ describe('set', () => {
   });
 
   it('refuses another cluster at a known address, unless it is meant', async () => {
+    for (const first of test.fixture.replicas.splice(0)) await first.close();
+    const [port] = await freePorts(1);
+    const { address } = await test.fixture.start(undefined, undefined, port);
     await test.set();
-    const address = test.fixture.replicas[0]?.address ?? '';
-    const port = Number(address.split(':')[1]);
     await test.fixture.close();
     const other = new Fixture(test.hardware);
     const replica = await other.start(COORDINATOR, other.cluster, port);

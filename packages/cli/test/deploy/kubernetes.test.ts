@@ -5,6 +5,7 @@ import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { ClientError } from '@witan/client';
+import { freePorts } from '@witan/devcluster/servers';
 import { GRPC_PORT } from '@witan/kubernetes';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Forwarder } from '../../src/kubectl/forwarder.ts';
@@ -211,11 +212,7 @@ describe('pods whose runtime has no port-forward', () => {
     }[];
     const [, ...argv] = made?.spec.containers[0]?.command ?? [];
     // The pod has its ports to itself, and this machine may not.
-    const free = await Promise.all([saying(''), saying('')]);
-    const ports = free.map(({ port, close }) => {
-      close();
-      return port;
-    });
+    const ports = await freePorts(2);
     const listened = `${JSON.stringify(ports)}[index]`;
     const moved = argv.map((part) =>
       part

@@ -16,7 +16,8 @@ it('approves a manifest with a key in the transit engine', needs, async () => {
   const { desk } = test;
   const blocks = [...(await readFile(PAGE, 'utf8')).matchAll(/```\w+\n(.*?)```/gs)];
   const [, setup = '', policy, script] = blocks.map((one) => one[1]);
-  const address = `127.0.0.1:${(await freePorts(1)).join()}`;
+  // Vault also listens on the next port.
+  const address = `127.0.0.1:${(await freePorts(2))[0]}`;
   const env = {
     PATH: process.env['PATH'] ?? '',
     HOME: desk.directory,

@@ -88,7 +88,8 @@ describe('a real Vault', needsVault, () => {
 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'witan-vault-'));
-    const [port = 0] = await freePorts(1);
+    // Vault also listens on the next port.
+    const [port = 0] = await freePorts(2);
     address = `https://127.0.0.1:${port}`;
     const options = [
       `-dev-listen-address=127.0.0.1:${port}`,

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach } from 'vitest';
 import { COORDINATOR, Fixture, makeHardware, type Hardware } from '@witan/client/testing';
+import { freePorts } from '@witan/devcluster/servers';
 import { run } from '../../src/index.ts';
 
 const MEASUREMENT = 'ab'.repeat(48);
@@ -23,7 +24,8 @@ beforeAll(() => {
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'witan-initializer-'));
   fixture = new Fixture(hardware);
-  await fixture.start();
+  // A reserved port, because a test may put another replica at this address.
+  await fixture.start(undefined, undefined, (await freePorts(1))[0]);
   await generate();
 });
 
