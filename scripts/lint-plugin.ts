@@ -14,6 +14,7 @@ interface Call {
 }
 
 interface Context {
+  readonly sourceCode: { readonly getText: (node: unknown) => string };
   readonly report: (problem: { readonly node: unknown; readonly message: string }) => void;
 }
 
@@ -50,5 +51,21 @@ const noMessageMatch: Rule = {
   }),
 };
 
+/** An upper bound on elapsed time fails on a busy machine. */
+const noWallTimeLimit: Rule = {
+  create: (context) => ({
+    CallExpression(node) {
+      const { object, property } = node.callee;
+      if (property?.name?.startsWith('toBeLessThan') !== true) return;
+      if (/\b(Date|performance)\.now\(\)\s+-|\bhrtime\b/.test(context.sourceCode.getText(object))) {
+        context.report({ node, message: 'Do not limit wall time: use fake timers, or count.' });
+      }
+    },
+  }),
+};
+
 // oxlint-disable-next-line import/no-default-export -- oxlint loads a plugin by default export
-export default { meta: { name: 'witan' }, rules: { 'no-message-match': noMessageMatch } };
+export default {
+  meta: { name: 'witan' },
+  rules: { 'no-message-match': noMessageMatch, 'no-wall-time-limit': noWallTimeLimit },
+};

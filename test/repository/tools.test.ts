@@ -29,6 +29,7 @@ describe('the lint gate', () => {
   it.each([
     ['no-message-match', adapter, "export const f = (e: Error) => e.message.includes('x');"],
     ['no-message-match', adapter, 'export const f = (e: Error) => /x/.test(e.message);'],
+    ['no-wall-time-limit', adapter, 'expect(performance.now() - startedMs).toBeLessThan(9);'],
     ['no-default-export', adapter, 'export default 1;'],
     ['no-explicit-any', adapter, 'export const x = (y: any): unknown => y;'],
     ['no-non-null-assertion', adapter, 'export const f = (x?: string) => x!;'],

@@ -13,6 +13,11 @@ import { FakeKubectl } from './support/fake-kubectl.ts';
 const test = useClusterDesk();
 const MAIN = fileURLToPath(new URL('../src/main.ts', import.meta.url));
 
+/** Fails a process whose event loop keeps turning after its error. Load adds no turns. */
+const WATCHDOG = `data:text/javascript,
+  let turns = 0;
+  setInterval(() => process.exitCode && ++turns > 300 && process.exit(99), 10).unref();`;
+
 /** `witan verify` at a Coordinator of Kubernetes that takes connections and says nothing. */
 async function verifySilent(pod: { readonly runtime?: string } = {}): Promise<{
   readonly silent: Server;
@@ -33,7 +38,7 @@ async function verifySilent(pod: { readonly runtime?: string } = {}): Promise<{
 }
 
 async function connectionTo(silent: Server): Promise<void> {
-  const connected = once(silent, 'connection', { signal: AbortSignal.timeout(18_000) });
+  const connected = once(silent, 'connection');
   const [socket] = (await connected) as [Socket];
   socket.on('error', () => undefined);
 }
@@ -44,20 +49,14 @@ it('ends with 1 soon after its time when an address drops packets', async () => 
   const options = ['--endpoint', deaf.address, '--timeout', '1', ...config];
   const files = ['--manifest', test.desk.path('manifest.json')];
   const key = ['--owner-key', test.desk.path('alice.key.pem')];
-  const child = spawn(process.execPath, [MAIN, 'set', ...files, ...key, ...options], {
+  const argv = ['--import', WATCHDOG, MAIN, 'set', ...files, ...key, ...options];
+  const child = spawn(process.execPath, argv, {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
-  let said = '';
-  let saidMs = Infinity;
-  child.stderr.on('data', (part: Buffer) => {
-    said += part.toString();
-    saidMs = performance.now();
-  });
+  const said = text(child.stderr);
   try {
-    const exit = await once(child, 'exit', { signal: AbortSignal.timeout(18_000) });
-    expect(exit).toEqual([1, null]);
-    expect(said).toContain('CLIENT_UNREACHABLE');
-    expect(performance.now() - saidMs).toBeLessThan(4_000);
+    expect(await once(child, 'exit')).toEqual([1, null]);
+    expect(await said).toContain('CLIENT_UNREACHABLE');
   } finally {
     child.kill('SIGKILL');
     await deaf.close();
@@ -74,7 +73,7 @@ it.each(['SIGTERM', 'SIGINT', 'SIGKILL'] as const)(
       child.kill(signal);
       await vi.waitFor(async () => {
         expect((await kubectl.calls()).alive).toEqual([]);
-      }, 4_000);
+      }, 30_000);
     } finally {
       child.kill('SIGKILL');
       for (const pid of (await kubectl.calls()).alive) process.kill(pid);
@@ -91,7 +90,7 @@ it('has the pod removed that led to Coordinators, even where it is killed', asyn
     child.kill('SIGKILL');
     await vi.waitFor(async () => {
       expect((await kubectl.calls()).lines.join(' ')).toContain('delete pod witan-forwarder-');
-    }, 4_000);
+    }, 30_000);
   } finally {
     child.kill('SIGKILL');
     silent.close();

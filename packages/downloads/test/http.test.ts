@@ -1,7 +1,6 @@
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { collect, createHttp, type HttpRequest } from '../src/index.ts';
 
 let server: Server | undefined;
@@ -20,7 +19,7 @@ async function serve(listener: RequestListener): Promise<string> {
 
 const http = createHttp({ agent: 'test', proxy: 'none' });
 const get = async (request: Partial<HttpRequest> & { url: string }): Promise<string> => {
-  const response = await http({ silenceMsMax: 5000, ...request });
+  const response = await http({ silenceMsMax: 60_000, ...request });
   return Buffer.from(await collect(response, 1000)).toString();
 };
 
@@ -31,7 +30,7 @@ describe('a request', () => {
       request.pipe(response.writeHead(200, { 'x-seen': `${method} ${headers['accept'] ?? ''}` }));
     });
     const body = Buffer.from('a=1');
-    const response = await http({ url, body, headers: { accept: 'x/y' }, silenceMsMax: 5000 });
+    const response = await http({ url, body, headers: { accept: 'x/y' }, silenceMsMax: 60_000 });
     expect(response.headers['x-seen']).toBe('POST x/y');
     expect(Buffer.from(await collect(response, 3)).toString()).toBe('a=1');
   });
@@ -48,11 +47,9 @@ describe('a request', () => {
     });
     const refused = { code: 'DOWNLOAD_UNREACHABLE' };
     await expect(get({ url })).rejects.toMatchObject(refused);
-    server?.close();
-    server?.closeAllConnections();
-    await expect(get({ url })).rejects.toMatchObject({
+    await expect(get({ url: 'http://127.0.0.1:1/' })).rejects.toMatchObject({
       ...refused,
-      fields: { host: new URL(url).host, reason: 'ECONNREFUSED' },
+      fields: { host: '127.0.0.1:1', reason: 'ECONNREFUSED' },
     });
   });
 
@@ -68,11 +65,13 @@ describe('a request', () => {
   });
 
   it('does not take a slow reader for a silent server', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
     const url = await serve((_request, response) => response.end(Buffer.alloc(5_000_000)));
     const response = await http({ url, silenceMsMax: 200 });
     let length = 0;
     for await (const chunk of response.body) {
-      if (length === 0) await sleep(500);
+      if (length === 0) await vi.advanceTimersByTimeAsync(500);
       length += chunk.byteLength;
     }
     expect(length).toBe(5_000_000);
@@ -92,7 +91,7 @@ describe('a request', () => {
         closed.resolve('closed');
       });
     });
-    (await http({ url, silenceMsMax: 5000 })).close();
+    (await http({ url, silenceMsMax: 60_000 })).close();
     expect(await closed.promise).toBe('closed');
   });
 });

@@ -93,8 +93,14 @@ describe('a service that misbehaves', () => {
   ] as const)('is missing, and no empty list, when it %s', async (_what, fault, code) => {
     bench = await createBench();
     bench.mirror.fail('/crl', fault);
+    const real = createHttpFetch({ proxy: 'none' });
+    // Only a request that is meant to time out keeps the short timeout.
+    const fetch: typeof real = (request) =>
+      code === 'ENDORSEMENTS_TIMEOUT' && request.url.includes('/crl')
+        ? real(request)
+        : real({ ...request, timeoutMs: 60_000 });
     const { parts, endorsements, complete } = await bench
-      .store({ download: { requestTimeoutMs: 300 } })
+      .store({ fetch, download: { requestTimeoutMs: 300 } })
       .endorsementsFor(bench.amd.evidence());
     expect(problemsOf(parts)).toEqual({ [CRL]: code });
     expect(complete).toBe(false);

@@ -164,7 +164,7 @@ describe('a pod gets nothing, and nothing is written,', () => {
     ['when the cluster is short of a quorum', 'quorum', 1],
   ] as const)('%s', async (_what, fault, expected) => {
     const foreign = { ...COORDINATOR, measurement: 'ee'.repeat(48) };
-    const argv = ['--once', '--timeout', '2'];
+    const argv = ['--once', '--timeout', expected === 3 ? '50' : '2'];
     if (fault === 'imposter') await generate([hardware.referenceValues(foreign)]);
     if (fault === 'pin') await generate(undefined, await rootOfAnotherCluster());
     const other = fault === 'unlisted' ? { hostData: 'ee'.repeat(32) } : {};

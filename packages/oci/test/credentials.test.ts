@@ -190,9 +190,10 @@ describe('the demand of a registry', () => {
   });
 
   it('is read in a moment, whatever it is', () => {
-    const started = performance.now();
+    const before = process.cpuUsage();
     for (const part of ['a ', 'a=', 'a="', '"\\', 'a="b" ', ',', 'a=b,'])
       parseChallenges(part.repeat(8000));
-    expect(performance.now() - started).toBeLessThan(2000);
+    // Microseconds of CPU, which other programs on the machine do not add to.
+    expect(process.cpuUsage(before).user).toBeLessThan(2_000_000);
   });
 });

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { makeImage, makeIndex, makeLayer } from '../testing/index.ts';
 import { mockRegistry, reader, temporary, type Misbehaviour } from './support.ts';
 
@@ -55,6 +55,8 @@ describe('a registry that misbehaves', () => {
   });
 
   it('is asked again where a layer breaks off or falls silent', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
     await using registry = await mockRegistry(image);
     const name = `${registry.host}/app@${image.digest}`;
     const half = (response: ServerResponse, then: () => void): void => {
@@ -62,7 +64,13 @@ describe('a registry that misbehaves', () => {
       response.write(layer.subarray(0, 50), then);
     };
     const cut = once(LAYER, (response) => half(response, () => response.destroy()));
-    const silent = once(LAYER, (response) => half(response, () => undefined));
+    const silent = once(LAYER, (response) =>
+      half(response, () => {
+        // Time passes only during this response.
+        const ticks = setInterval(() => vi.isFakeTimers() && vi.advanceTimersByTime(30), 10);
+        response.on('close', () => clearInterval(ticks));
+      }),
+    );
     registry.misbehave = (...all) => cut(...all) || silent(...all);
     const { user } = await reader({ silenceMsMax: 300 }).read(name);
     expect(user).toEqual({ uid: 1000, gid: 1001, groups: [7] });

@@ -206,9 +206,7 @@ describe('a man in the middle that holds stolen TLS keys', () => {
     const stolen = makeIdentity();
     const genuine = await serve({ identity: stolen });
     const middle = await relay(genuine, stolen, makeIdentity());
-    const error = await failureOf(
-      genuine.connect('client', { address: middle.address, timeoutMs: 3_000 }),
-    );
+    const error = await failureOf(genuine.connect('client', { address: middle.address }));
     expect(error.code).toBe('EVIDENCE_REFUSED');
     expect(error.fields['verifierCode']).toBe('REPORT_DATA_MISMATCH');
   });
@@ -222,7 +220,6 @@ describe('a man in the middle that holds stolen TLS keys', () => {
       genuine.connect('replica', {
         address: middle.address,
         identity: clientKey,
-        timeoutMs: 3_000,
       }),
     );
     // Keys, nonces and roles all agree; what differs is the exporter of the two connections.
@@ -242,7 +239,6 @@ describe('a man in the middle that holds stolen TLS keys', () => {
       genuine.connect('replica', {
         address: middle.address,
         identity: clientKey,
-        timeoutMs: 3_000,
       }),
     );
     expect(error.code).toBe('EVIDENCE_REFUSED');

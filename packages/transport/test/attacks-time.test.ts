@@ -1,7 +1,7 @@
 /** Peers that are slow, silent, many, or leave at any step (I10). */
 import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Clock, UnixMillis } from '@witan/core';
 import type { StoredVerification } from '../src/handshake/exchange.ts';
 import { encodeFrame } from '../src/handshake/frames.ts';
@@ -25,49 +25,64 @@ afterEach(async () => {
   await closeAll();
 });
 
-const HASTY = { limits: { handshakeTimeoutMs: 250 } };
+const { handshakeTimeoutMs } = SERVER_LIMITS;
 
 describe('time and room', () => {
+  beforeEach(() => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  });
+
   it.each([
-    ['before TLS', async (port: number) => void connectTcp(port, '127.0.0.1')],
+    [
+      'before TLS',
+      async (port: number) => void (await once(connectTcp(port, '127.0.0.1'), 'connect')),
+    ],
     ['after TLS', async (port: number) => void (await attackServer(port, makeIdentity()))],
     [
       'after its HELLO',
       async (port: number) => {
         const end = await attackServer(port, makeIdentity());
         end.hello(helloOf('replica'));
-        end.socket.resume();
+        await end.expect('hello');
       },
     ],
   ])('end a peer that falls silent %s', async (_when, attack) => {
-    // The honest handshake at the end must fit into the same timeout, also on a busy machine.
-    const fixture = await serve({ limits: { handshakeTimeoutMs: 2_000 } });
+    const fixture = await serve();
     await attack(fixture.port);
+    // Connections are accepted in order, so the silent one has its deadline after this.
+    await fixture.connect('client');
+    await vi.advanceTimersByTimeAsync(handshakeTimeoutMs - 1);
+    expect(fixture.events.map(({ kind }) => kind)).not.toContain('handshake-failed');
+    await vi.advanceTimersByTimeAsync(1);
     expect((await fixture.failure()).code).toBe('HANDSHAKE_DEADLINE_EXCEEDED');
     await stillServes(fixture);
   });
 
   it('end a peer that sends one byte at a time', async () => {
-    const fixture = await serve(HASTY);
+    const fixture = await serve();
     const end = await attackServer(fixture.port, makeIdentity());
     const bytes = encodeFrame({ type: 'hello', payload: encodeHello(helloOf('replica')) });
-    let sent = 0;
-    const timer = setInterval(() => {
-      end.socket.write(bytes.subarray(sent, (sent += 1)));
-    }, 20);
+    for (const byte of bytes.subarray(0, 10)) {
+      await new Promise((written) => end.socket.write(Uint8Array.of(byte), written));
+      await vi.advanceTimersByTimeAsync(handshakeTimeoutMs / 10);
+    }
     expect((await fixture.failure()).code).toBe('HANDSHAKE_DEADLINE_EXCEEDED');
-    clearInterval(timer);
     await end.drain();
   });
 
   it('end a peer that does not read, without aborting the process', async () => {
     // More than the kernel's buffers of a loopback connection hold.
     const big = new Uint8Array(24 * 1024 * 1024);
+    const allProved = Promise.withResolvers<void>();
+    let proofs = 0;
+    const prove = async (): Promise<Uint8Array> => {
+      if ((proofs += 1) === 8) setImmediate(allProved.resolve);
+      return big;
+    };
     const fixture = await serve({
-      limits: { handshakeTimeoutMs: 2_000, evidenceBytesMax: big.byteLength },
-      prover: { evidenceTypes: ['fake'], prove: async () => big },
+      limits: { evidenceBytesMax: big.byteLength },
+      prover: { evidenceTypes: ['fake'], prove },
     });
-    // All connect first: encoding the evidence for one could outlast another's TLS handshake.
     const ends = await Promise.all(
       Array.from({ length: 8 }, () => attackServer(fixture.port, makeIdentity())),
     );
@@ -76,6 +91,8 @@ describe('time and room', () => {
       end.hello(helloOf('client'));
       end.verdict('accepted');
     }
+    await allProved.promise;
+    await vi.advanceTimersByTimeAsync(handshakeTimeoutMs);
     await fixture.event('handshake-failed', 8);
     for (const event of fixture.events) {
       expect(event).toMatchObject({ error: { code: 'HANDSHAKE_DEADLINE_EXCEEDED' } });
@@ -85,7 +102,9 @@ describe('time and room', () => {
 
   it('end a server that falls silent, on the client', async () => {
     const fixture = await serve();
-    const server = await attackClients(makeIdentity(), async () => undefined);
+    const server = await attackClients(makeIdentity(), async () => {
+      await vi.advanceTimersByTimeAsync(200);
+    });
     rawServers.push(server);
     expect(
       await codeOf(fixture.connect('client', { address: server.address, timeoutMs: 200 })),

@@ -1,5 +1,5 @@
 /** Unary calls over the channel: answers, errors, deadlines, cancellation. */
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { PeerService, UserService } from '@witan/protocol';
 import {
   PublicError,
@@ -133,21 +133,22 @@ describe('a unary call', () => {
   });
 
   it('ends at its deadline on both ends', async () => {
-    const seen: CallContext<Claims>[] = [];
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] });
+    const called = Promise.withResolvers<CallContext<Claims>>();
     const { connection } = await userCalls({
-      getStatus: async (_request, context) => {
-        seen.push(context);
-        await sleep(2_000);
-        return {};
+      getStatus: (_request, context) => {
+        called.resolve(context);
+        return new Promise(() => undefined);
       },
     });
-    const startedAtMs = Date.now();
-    expect(
-      await codeOf(connection.unary(UserService.method.getStatus, {}, { timeoutMs: 100 })),
-    ).toBe('CALL_DEADLINE_EXCEEDED');
-    expect(Date.now() - startedAtMs).toBeLessThan(1_000);
-    expect(seen[0]?.deadlineMs).toBeLessThan(startedAtMs + 1_000);
-    await expect.poll(() => seen[0]?.signal.aborted).toBe(true);
+    const code = codeOf(connection.unary(UserService.method.getStatus, {}, { timeoutMs: 100 }));
+    const { deadlineMs, signal } = await called.promise;
+    expect(deadlineMs).toBe(Date.now() + 100);
+    await vi.advanceTimersByTimeAsync(99);
+    expect(signal.aborted).toBe(false);
+    await vi.advanceTimersByTimeAsync(1);
+    expect(await code).toBe('CALL_DEADLINE_EXCEEDED');
+    await expect.poll(() => signal.aborted).toBe(true);
   });
 
   it('has no deadline unless it is given one', async () => {

@@ -1,6 +1,6 @@
 /** Frames, HELLO, verdicts and report data as bytes. */
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { concatBytes, toHex } from '@witan/core';
 import { FrameParser, encodeFrame, type Frame } from '../src/handshake/frames.ts';
 import { decodeHello, encodeHello, type Hello } from '../src/handshake/hello.ts';
@@ -81,19 +81,21 @@ describe('the frame parser', () => {
     }
   });
 
-  it('takes a megabyte in single bytes without copying it for each', () => {
-    const parser = new FrameParser({ helloBytesMax: 1, evidenceBytesMax: 1 << 20 });
-    const bytes = encodeFrame({ type: 'evidence', payload: new Uint8Array(1 << 20) });
+  it('takes a frame in single bytes without copying it for each', () => {
+    const parser = new FrameParser({ helloBytesMax: 1, evidenceBytesMax: 1 << 13 });
+    const bytes = encodeFrame({ type: 'evidence', payload: new Uint8Array(1 << 13) });
     let early = 0;
-    const startedAtMs = performance.now();
+    const set = vi.spyOn(Uint8Array.prototype, 'set');
+    onTestFinished(() => set.mockRestore());
     for (let i = 0; i < bytes.byteLength; i += 1) {
       parser.push(bytes.subarray(i, i + 1));
       if (i < bytes.byteLength - 1 && parser.next() !== undefined) early += 1;
     }
-    expect(parser.next()?.payload.byteLength).toBe(1 << 20);
+    expect(parser.next()?.payload.byteLength).toBe(1 << 13);
     expect(early).toBe(0);
-    // With a copy for each byte it would be half a terabyte.
-    expect(performance.now() - startedAtMs).toBeLessThan(10_000);
+    const copied = set.mock.calls.reduce((sum, [source]) => sum + source.length, 0);
+    expect(copied).toBeGreaterThanOrEqual(bytes.byteLength);
+    expect(copied).toBeLessThan(4 * bytes.byteLength);
   });
 });
 

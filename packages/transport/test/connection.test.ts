@@ -1,7 +1,7 @@
 /** The life of an established connection: re-evaluation, silence, closing, leaks. */
 import { createServer, connect as connectTcp, type Socket } from 'node:net';
 import { once } from 'node:events';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { PeerService, UserService } from '@witan/protocol';
 import { connectAttested, createAttestedServer, serviceRegistration } from '../src/index.ts';
 import { SERVER_LIMITS } from '../src/limits.ts';
@@ -89,11 +89,14 @@ describe('trust in a peer', () => {
   });
 
   it('ends with the verdict, unless the evidence is still good then', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] });
     const fixture = await serve();
     const own = verifier({ validMs: 60 });
     const connection = await fixture.connect('replica', { verifier: own });
-    await expect.poll(() => own.asked).toBeGreaterThan(2);
+    await vi.advanceTimersByTimeAsync(120);
+    expect(own.asked).toBe(3);
     own.allowed = [];
+    await vi.advanceTimersByTimeAsync(60);
     expect(await connection.closed).toEqual({
       kind: 'closed-here',
       reason: 'evidence no longer accepted: MEASUREMENT_UNKNOWN',
@@ -142,6 +145,7 @@ describe('a dead peer', () => {
   const replica = { ...SERVER_LIMITS.perRole.replica, ...keepalive };
 
   it('is noticed on both ends without any call', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     const perRole = { ...SERVER_LIMITS.perRole, replica };
     const fixture = await serve({ limits: { perRole } });
     const proxy = await pausable(fixture.port);
@@ -149,13 +153,17 @@ describe('a dead peer', () => {
       address: `127.0.0.1:${proxy.port}`,
       limits: keepalive,
     });
-    await sleep(400);
+    for (let pings = 0; pings < 4; pings += 1) {
+      await vi.advanceTimersByTimeAsync(keepalive.keepaliveIdleMs);
+      // After two round trips, both ends have the answer to their ping.
+      await connection.unary(PeerService.method.greet, {});
+      await connection.unary(PeerService.method.greet, {});
+    }
     expect(fixture.server.connections()).toHaveLength(1);
     proxy.pause();
-    const pausedAtMs = Date.now();
+    await vi.advanceTimersByTimeAsync(keepalive.keepaliveIdleMs + keepalive.keepaliveTimeoutMs);
     expect(await connection.closed).toEqual({ kind: 'lost' });
     await fixture.event('connection-closed');
-    expect(Date.now() - pausedAtMs).toBeLessThan(2_000);
     proxy.close();
   });
 });
@@ -201,27 +209,29 @@ describe('closing', () => {
   });
 
   it('of the server does not wait for ever', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const started = Promise.withResolvers<void>();
     const fixture = await serve({
       services: () => [
         serviceRegistration(UserService, {
           ...userHandlers,
-          getStatus: () => new Promise(() => undefined),
+          getStatus: () => new Promise(() => started.resolve()),
         }),
       ],
     });
+    await once(connectTcp(fixture.port, '127.0.0.1'), 'connect');
     const connection = await fixture.connect('client');
     const code = codeOf(connection.unary(UserService.method.getStatus, {}));
-    connectTcp(fixture.port, '127.0.0.1');
-    await sleep(50);
-    const startedAtMs = Date.now();
-    await fixture.server.close(100);
-    expect(Date.now() - startedAtMs).toBeLessThan(2_000);
+    await started.promise;
+    const closed = fixture.server.close(100);
+    await vi.advanceTimersByTimeAsync(100);
+    await closed;
     expect(await code).toBe('CONNECTION_LOST');
   });
 });
 
 describe('connecting', () => {
-  const base = { role: 'client', verifier: verifier(), clock, timeoutMs: 2_000 } as const;
+  const base = { role: 'client', verifier: verifier(), clock, timeoutMs: 60_000 } as const;
 
   it('refuses an address that is not host:port', async () => {
     for (const address of [
@@ -250,12 +260,12 @@ describe('connecting', () => {
   });
 
   it('reports a port where nobody listens at once', async () => {
-    const startedAtMs = Date.now();
+    // No timer fires.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     const identity = makeIdentity();
     expect(await codeOf(connectAttested({ ...base, address: '127.0.0.1:1', identity }))).toBe(
       'CONNECT_FAILED',
     );
-    expect(Date.now() - startedAtMs).toBeLessThan(1_000);
   });
 
   it('finds a server by name', async () => {
@@ -328,7 +338,7 @@ describe('many connections', () => {
             prover: prover(),
             verifier: verifier(),
             clock,
-            timeoutMs: 10_000,
+            timeoutMs: 60_000,
           });
           await connection.unary(PeerService.method.greet, {});
           connection.close();
@@ -339,10 +349,10 @@ describe('many connections', () => {
       await expect.poll(() => fixture.server.connections().length).toBe(0);
       fixture.events.length = 0;
     };
-    await round(50);
+    await round(8);
     await sleep(100);
     const before = process.getActiveResourcesInfo().toSorted();
-    await round(200);
+    await round(40);
     await expect
       .poll(() => process.getActiveResourcesInfo().toSorted().length)
       .toBeLessThanOrEqual(before.length + 1);

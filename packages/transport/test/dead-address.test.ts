@@ -22,7 +22,7 @@ afterAll(() => deaf.close());
 afterEach(closeAll);
 
 const pendingConnects = (): number =>
-  process.getActiveResourcesInfo().filter((name) => name === 'TCPConnectWrap').length;
+  process.getActiveResourcesInfo().filter((name) => name.endsWith('ConnectWrap')).length;
 
 describe('an address that drops packets', () => {
   it('keeps no process alive once its attempt is over', async () => {
@@ -32,13 +32,9 @@ describe('an address that drops packets', () => {
     });
     const output: Buffer[] = [];
     child.stdout.on('data', (part: Buffer) => output.push(part));
-    const firstWords = once(child.stdout, 'data').then(() => performance.now());
-    const exit = once(child, 'exit', { signal: AbortSignal.timeout(20_000) });
     try {
-      const saidMs = await firstWords;
-      expect(await exit).toEqual([0, null]);
+      expect(await once(child, 'close')).toEqual([0, null]);
       expect(Buffer.concat(output).toString()).toBe('HANDSHAKE_DEADLINE_EXCEEDED');
-      expect(performance.now() - saidMs).toBeLessThan(5_000);
     } finally {
       child.kill('SIGKILL');
     }
@@ -50,24 +46,25 @@ describe('an address that drops packets', () => {
       role: 'client',
       verifier: verifier(),
       clock,
-      timeoutMs: 5_000,
+      timeoutMs: 60_000,
       reachTimeoutMs: 100,
       address: deaf.address,
       identity: makeIdentity(),
     });
     await expect(attempt).rejects.toMatchObject({ code: 'CONNECT_FAILED' });
-    expect(pendingConnects()).toBe(before);
+    await expect.poll(pendingConnects).toBe(before);
   });
 
   it('holds up the other addresses of its name for a moment only', async () => {
     const fixture = await serve();
     const other = await deafPort({ host: '127.0.0.2', port: fixture.port });
     found.addresses = ['127.0.0.2', '127.0.0.1'];
-    const startedAtMs = performance.now();
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     try {
-      const connection = await fixture.connect('client', { address: `name:${fixture.port}` });
+      const connecting = fixture.connect('client', { address: `name:${fixture.port}` });
+      await vi.advanceTimersByTimeAsync(100);
+      const connection = await connecting;
       expect(connection.peer.remoteAddress).toBe(`127.0.0.1:${fixture.port}`);
-      expect(performance.now() - startedAtMs).toBeLessThan(3_000);
     } finally {
       await other.close();
     }

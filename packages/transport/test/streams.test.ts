@@ -1,6 +1,8 @@
 /** Streams over the channel: order, back-pressure, errors, cancellation. */
-import { afterEach, describe, expect, it } from 'vitest';
-import { PeerService, type ExchangeRequest } from '@witan/protocol';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { PeerService } from '@witan/protocol';
 import {
   PublicError,
   serviceRegistration,
@@ -200,28 +202,17 @@ describe('a stream', () => {
     expect(await last).toBe('CONNECTION_LOST');
   });
 
-  it('answers small messages without waiting for more (TCP_NODELAY)', async () => {
+  it('sends small messages without waiting for more, on both ends (TCP_NODELAY)', async () => {
+    // Node cannot read the option back, but always sets it through a method of its TCP handles.
+    const probe = createServer().listen(0, '127.0.0.1');
+    await once(probe, 'listening');
+    const tcp: unknown = Object.getPrototypeOf(Reflect.get(probe, '_handle'));
+    probe.close();
+    const spy = vi.spyOn(tcp as { setNoDelay: (isOn: boolean) => void }, 'setNoDelay');
+    onTestFinished(() => spy.mockRestore());
     const { connection } = await peerCalls({});
-    const queue: ((request: Partial<ExchangeRequest> | undefined) => void)[] = [];
-    async function* asked(): AsyncGenerator<{ messages: Uint8Array[] }> {
-      for (;;) {
-        const request = await new Promise((resolve) => queue.push(resolve));
-        if (request === undefined) return;
-        yield { messages: [new Uint8Array(100)] };
-      }
-    }
-    const stream = connection.stream(PeerService.method.exchange, asked());
-    const answers = stream[Symbol.asyncIterator]();
-    const times: number[] = [];
-    for (let i = 0; i < 200; i += 1) {
-      await expect.poll(() => queue.length, { interval: 0 }).toBeGreaterThan(0);
-      const startedAtMs = performance.now();
-      queue.shift()?.({});
-      await answers.next();
-      times.push(performance.now() - startedAtMs);
-    }
-    queue.shift()?.(undefined);
-    // Nagle's algorithm with delayed acknowledgements would cost 40 ms.
-    expect(times.toSorted((a, b) => a - b)[100]).toBeLessThan(10);
+    await connection.unary(PeerService.method.greet, {});
+    const last = new Map(spy.mock.calls.map(([isOn], at) => [spy.mock.contexts[at], isOn]));
+    expect([...last.values()]).toEqual([true, true]);
   });
 });

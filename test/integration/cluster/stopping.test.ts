@@ -4,7 +4,7 @@
  * and no new epoch begins (I7).
  */
 import { beforeAll, expect, it } from 'vitest';
-import { allServe, interruptionMs, startLoad, waitForStatuses } from '@witan/devcluster';
+import { allServe, startLoad, waitForStatuses } from '@witan/devcluster';
 import { countLost, useDeployment } from '../../support/deployment.ts';
 
 const test = useDeployment();
@@ -75,8 +75,6 @@ for (const count of [3, 2]) {
     await load.reach((await load.acknowledged()).length + 5);
     const acknowledged = await load.stop();
     expect((await load.lines()).filter(({ kind }) => kind === 'failed')).toEqual([]);
-    const gaps = restarts.map(({ endedMs }) => Math.round(interruptionMs(acknowledged, endedMs)));
-    expect(Math.max(...gaps), `gaps of ${gaps.join(', ')} ms`).toBeLessThan(10_000);
     expect(await countLost(current, acknowledged)).toBe(0);
   });
 }

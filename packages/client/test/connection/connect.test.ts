@@ -1,92 +1,105 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deafPort, seededRandom } from '@witan/testkit';
 import { PublicError } from '@witan/transport';
-import { describe, expect, it } from 'vitest';
-import { type ClientEvent } from '../../src/index.ts';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { ClientError, ClientEvent, ClientOptions } from '../../src/index.ts';
 import { DEAD, IMPOSTER, Harness, code } from '../support/harness.ts';
 
 const harness = new Harness();
 
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+interface Search {
+  /** The kind of the deployment, or the code of the error. */
+  readonly outcome: string;
+  readonly virtualMs: number;
+  readonly failed: readonly string[];
+  readonly backoffs: number;
+}
+
+/** Asks for the deployment. Time passes only in backoffs, and at the `silent` address. */
+async function search(options: Partial<ClientOptions>, silent?: string): Promise<Search> {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  const startedMs = performance.now();
+  const seen = { outcome: '', address: '', failed: [] as string[], backoffs: 0 };
+  const client = harness.fixture.client({
+    ...options,
+    locate: async (endpoint) => (seen.address = (await options.locate?.(endpoint)) ?? endpoint),
+    onEvent: (event) => {
+      if (event.kind === 'attempt-failed') seen.failed.push(event.endpoint);
+      if (event.kind !== 'waiting') return;
+      seen.backoffs += 1;
+      vi.advanceTimersByTime(event.delayMs);
+    },
+  });
+  void client.getDeployment().then(
+    ({ kind }) => (seen.outcome = kind),
+    (error: ClientError) => (seen.outcome = error.code),
+  );
+  while (seen.outcome === '') {
+    if (seen.address === silent) vi.advanceTimersByTime(10);
+    await sleep(1);
+  }
+  return { ...seen, virtualMs: performance.now() - startedMs };
+}
+
+/** Expects a quick answer in several orders of the endpoints. @returns those that failed */
+async function expectAnswers(
+  options: Partial<ClientOptions>,
+  silent: string,
+): Promise<ReadonlySet<string>> {
+  const failed: string[] = [];
+  for (let seed = 0; seed < 6; seed += 1) {
+    const found = await search({ ...options, random: seededRandom(seed) }, silent);
+    expect(found.outcome).toBe('founded');
+    expect(found.virtualMs).toBeLessThan(1_000);
+    failed.push(...found.failed);
+  }
+  return new Set(failed);
+}
+
 describe('finding a replica', () => {
   it('moves on from endpoints that are closed or silent', async () => {
-    await harness.withReplicas(1);
-    const endpoints = [
-      DEAD,
-      await harness.blackHole(),
-      ...harness.fixture.replicas.map(({ address }) => address),
-    ];
-    const client = harness.fixture.client({ endpoints, connectTimeoutMs: 300 });
-    expect((await client.getDeployment()).kind).toBe('founded');
+    const genuine = await harness.empty().start();
+    const silent = await harness.blackHole();
+    const options = { endpoints: [DEAD, silent, genuine.address], connectTimeoutMs: 300 };
+    expect(await expectAnswers(options, silent)).toEqual(new Set([DEAD, silent]));
   });
 
   it('loses little time to an endpoint that drops packets', async () => {
-    await harness.withReplicas(1);
-    const deaf = await deafPort();
-    const [genuine = ''] = harness.fixture.replicas.map(({ address }) => address);
-    const failed: string[] = [];
-    // Whom a client tries first is left to chance: here to the same one in every run.
-    for (let round = 0; round < 8; round += 1) {
-      const client = harness.fixture.client({
-        endpoints: [deaf.address, genuine],
-        timeoutMs: 30_000,
-        random: seededRandom(round),
-        onEvent: (event) => {
-          if (event.kind === 'attempt-failed') failed.push(event.endpoint);
-        },
-      });
-      const startedMs = performance.now();
-      expect((await client.getDeployment()).kind).toBe('founded');
-      expect(performance.now() - startedMs).toBeLessThan(5_000);
-    }
-    await deaf.close();
-    expect(new Set(failed)).toEqual(new Set([deaf.address]));
+    const genuine = await harness.empty().start();
+    const { address, close } = await deafPort();
+    onTestFinished(close);
+    const endpoints = [address, genuine.address];
+    expect(await expectAnswers({ endpoints }, address)).toEqual(new Set([address]));
   });
 
   it('soon asks a single endpoint again that leads to another replica each time', async () => {
-    await harness.withReplicas(1);
-    const deaf = await deafPort();
-    const [genuine = ''] = harness.fixture.replicas.map(({ address }) => address);
-    const behind = [deaf.address, deaf.address, genuine];
-    const events: string[] = [];
-    const client = harness.fixture.client({
-      onEvent: ({ kind }) => events.push(kind),
-      endpoints: ['witan.default.svc:7070'],
-      locate: async () => await Promise.resolve(behind.shift() ?? genuine),
-      timeoutMs: 30_000,
-    });
-    const startedMs = performance.now();
-    expect((await client.getDeployment()).kind).toBe('founded');
-    expect(performance.now() - startedMs).toBeLessThan(5_000);
-    expect(events).not.toContain('waiting');
-    await deaf.close();
+    const genuine = await harness.empty().start();
+    const { address, close } = await deafPort();
+    onTestFinished(close);
+    const behind = [address, address];
+    const locate = (): Promise<string> => Promise.resolve(behind.shift() ?? genuine.address);
+    const found = await search({ endpoints: ['witan.default.svc:7070'], locate }, address);
+    expect(found).toMatchObject({ outcome: 'founded', backoffs: 0 });
+    expect(found.virtualMs).toBeLessThan(1_000);
   });
 
   it('goes elsewhere in the time that it was given, whoever makes it wait', async () => {
-    await harness.withReplicas(2);
-    const [busy] = harness.fixture.replicas;
-    if (busy !== undefined) busy.faults.turn = () => sleep(2_000);
-    const failed: string[] = [];
-    // Whom a client tries first is left to chance: here to the same one in every run.
-    for (let round = 0; round < 4; round += 1) {
-      const client = harness.fixture.client({
-        connectTimeoutMs: 500,
-        timeoutMs: 10_000,
-        random: seededRandom(round),
-        onEvent: (event) => {
-          if (event.kind === 'attempt-failed') failed.push(event.endpoint);
-        },
-      });
-      expect((await client.getDeployment()).kind).toBe('founded');
-    }
-    expect(new Set(failed)).toEqual(new Set([busy?.address]));
+    await harness.withReplicas(1);
+    const { address, faults } = await harness.fixture.start();
+    faults.turn = () => new Promise(() => undefined);
+    expect(await expectAnswers({ connectTimeoutMs: 500 }, address)).toEqual(new Set([address]));
   });
 
   it('gives up at its deadline when nobody answers', async () => {
-    await harness.withReplicas(0);
-    const client = harness.fixture.client({ endpoints: [DEAD], timeoutMs: 400 });
-    const started = performance.now();
-    await expect(client.getDeployment()).rejects.toThrow(code('CLIENT_UNREACHABLE'));
-    expect(performance.now() - started).toBeLessThan(1_500);
+    harness.empty();
+    const { outcome, virtualMs } = await search({ endpoints: [DEAD], timeoutMs: 400 });
+    expect(outcome).toBe('CLIENT_UNREACHABLE');
+    expect(virtualMs).toBeGreaterThan(0);
+    expect(virtualMs).toBeLessThanOrEqual(400);
   });
 
   it('says nothing to a Coordinator of another measurement (I1)', async () => {
@@ -141,8 +154,8 @@ describe('finding a replica', () => {
       const fields = { address: imposter.address };
       throw new PublicError('UNAVAILABLE', 'NOT_LEADER', 'not me', fields);
     };
-    const client = harness.fixture.client({ endpoints: [follower.address], timeoutMs: 1_000 });
-    await expect(client.getDeployment()).rejects.toThrow(code('CLIENT_COORDINATOR_REFUSED'));
+    const { outcome } = await search({ endpoints: [follower.address], timeoutMs: 1_000 });
+    expect(outcome).toBe('CLIENT_COORDINATOR_REFUSED');
     expect(imposter.calls).toEqual([]);
   });
 

@@ -2,7 +2,7 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { GetStatusResponse_Phase } from '@witan/protocol';
 import { TestCluster, WORKLOAD } from '@witan/client/testing';
-import { expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { TransportError } from '@witan/transport';
 import { ClientError, type Client, type ClientEvent } from '../../src/index.ts';
 import { Harness } from '../support/harness.ts';
@@ -10,12 +10,27 @@ import { Harness } from '../support/harness.ts';
 const harness = new Harness();
 const key = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
 
-function initializer(events: ClientEvent[] = [], timeoutMs = 10_000): Client {
+// Time passes only while a client backs off.
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+});
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+function passTime(event: ClientEvent): void {
+  if (event.kind === 'waiting') vi.advanceTimersByTime(event.delayMs);
+}
+
+function initializer(events: ClientEvent[] = [], timeoutMs = 2_000): Client {
   const prover = harness.hardware.prover(WORKLOAD);
   return harness.fixture.client({
     prover,
     timeoutMs,
-    onEvent: (event) => void events.push(event),
+    onEvent: (event) => {
+      events.push(event);
+      passTime(event);
+    },
   });
 }
 
@@ -52,6 +67,7 @@ it('hears no error of the channel where the way there has ended meanwhile', asyn
   const client = harness.fixture.client({
     prover: harness.hardware.prover(WORKLOAD),
     timeoutMs: 1_000,
+    onEvent: passTime,
     locate: async (endpoint) => {
       await Promise.resolve();
       if (!isOpen) throw new TransportError('CONNECT_FAILED', 'the way has ended');

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { watchLoopDelay } from '../../src/monitoring/loop-delay.ts';
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -9,6 +9,7 @@ function block(ms: number): void {
 }
 
 it('remembers the longest delay for a window, tells it once, and then forgets it', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const told: number[] = [];
   const delay = watchLoopDelay((seconds) => told.push(seconds), 400);
   try {
@@ -18,10 +19,13 @@ it('remembers the longest delay for a window, tells it once, and then forgets it
     const longest = delay.seconds();
     expect(longest).toBeGreaterThan(0.2);
     expect(delay.seconds()).toBeGreaterThanOrEqual(longest);
-    await sleep(1_000);
-    expect(delay.seconds()).toBeLessThan(longest);
-    expect(told.filter((seconds) => seconds >= longest)).toHaveLength(1);
+    vi.advanceTimersByTime(400);
+    expect(delay.seconds()).toBe(longest);
+    vi.advanceTimersByTime(400);
+    expect(delay.seconds()).toBe(0);
+    expect(told).toEqual([longest]);
   } finally {
     delay.stop();
+    vi.useRealTimers();
   }
 });

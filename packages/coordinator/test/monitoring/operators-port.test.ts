@@ -1,11 +1,9 @@
 /** The operators' port against slow, greedy and malformed callers (I10). */
 import { once } from 'node:events';
-import { request } from 'node:http';
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { json, openOperatorsPort, type OperatorsPort } from '../../src/monitoring/http-server.ts';
 
-const ANSWER_MS = 2_000;
 let port: OperatorsPort | undefined;
 const sockets: Socket[] = [];
 const errors: unknown[] = [];
@@ -31,7 +29,7 @@ async function exchange(text: string): Promise<string> {
     received += bytes.toString();
   });
   socket.write(text);
-  await once(socket, 'close', { signal: AbortSignal.timeout(ANSWER_MS) });
+  await once(socket, 'close');
   return received;
 }
 
@@ -66,7 +64,9 @@ it.each(['POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])('refuses %s', async (meth
 it('reads no body, however long it is said to be', async () => {
   await open();
   const head = 'GET / HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000000000\r\n\r\n';
-  expect(await exchange(`${head}${'x'.repeat(100_000)}`)).toMatch(/^HTTP\/1.1 200 /);
+  expect(await exchange(`${head}${'x'.repeat(100_000)}`)).toMatch(
+    /^HTTP\/1.1 200 (.+\r\n)+connection: close/i,
+  );
 });
 
 it('refuses headers above its limit, and what is not HTTP', async () => {
@@ -99,7 +99,7 @@ it('keeps a slow probe while another address opens more connections than there a
   const probe = await from('127.0.0.1');
   for (let i = 0; i < 80; i += 1) await from('127.0.0.2');
   probe.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
-  const answer = await once(probe, 'data', { signal: AbortSignal.timeout(ANSWER_MS) });
+  const answer = await once(probe, 'data');
   expect(String(answer)).toMatch(/^HTTP\/1.1 200 /);
 });
 
@@ -129,15 +129,14 @@ it('says which address is taken', async () => {
 
 it('ends at once, connections that are kept included', async () => {
   const opened = await open();
-  const call = request({
-    port: opened.port,
-    host: '127.0.0.1',
-    headers: { connection: 'keep-alive' },
-  });
-  call.end();
-  const [response] = (await once(call, 'response')) as [NodeJS.ReadableStream & { socket: Socket }];
-  response.resume();
-  const closed = once(response.socket, 'close', { signal: AbortSignal.timeout(ANSWER_MS) });
+  const socket = connect(opened.port, '127.0.0.1').on('error', () => undefined);
+  sockets.push(socket);
+  let received = '';
+  socket.on('data', (bytes: Buffer) => (received += bytes.toString()));
+  socket.write('GET /first HTTP/1.1\r\nHost: a\r\n\r\nGET /second HTTP/1.1\r\n');
+  await once(socket, 'data');
   opened.close();
-  expect(await closed).toEqual([false]);
+  socket.write('Host: a\r\n\r\n');
+  await new Promise((closed) => socket.on('close', closed));
+  expect(received.match(/HTTP\/1.1 \d+/g)).toEqual(['HTTP/1.1 200']);
 });

@@ -10,3 +10,6 @@ try {
 } catch (error) {
   process.stdout.write(String((error as { code?: unknown }).code));
 }
+// Fails if something keeps the event loop turning. A busy machine adds no turns.
+let turns = 0;
+setInterval(() => (turns += 1) > 300 && process.exit(1), 10).unref();

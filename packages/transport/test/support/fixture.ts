@@ -1,6 +1,7 @@
 /** A server on loopback with everything that a test wants to change, and its events. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { PeerService, UserService } from '@witan/protocol';
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import {
   connectAttested,
   createAttestedServer,
@@ -36,8 +37,9 @@ export interface Fixture {
 
 const open: { close(grace?: number): unknown }[] = [];
 
-/** Ends everything that the tests of a file have opened. */
+/** Ends everything that the tests of a file have opened, and restores real timers. */
 export async function closeAll(): Promise<void> {
+  if (vi.isFakeTimers()) vi.runOnlyPendingTimers().useRealTimers();
   for (const one of open.splice(0)) await one.close(0);
 }
 
@@ -86,10 +88,11 @@ export async function serve(change: Partial<AttestedServerOptions<Claims>> = {})
   open.push(server);
   const { port } = await server.listen({ host: '127.0.0.1', port: 0 });
   const event: Fixture['event'] = async (kind, count = 1) => {
-    for (let tries = 0; tries < 1_000; tries += 1) {
+    for (let tries = 0; tries < 3_000; tries += 1) {
       const found = events.filter((one) => one.kind === kind)[count - 1];
       if (found !== undefined) return found as never;
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      // Fake timers do not affect this import.
+      await sleep(10);
     }
     throw new Error(`no ${kind} came; there were ${events.map((one) => one.kind).join()}`);
   };
@@ -110,7 +113,7 @@ export async function serve(change: Partial<AttestedServerOptions<Claims>> = {})
         identity: makeIdentity(),
         verifier: verifier(),
         clock,
-        timeoutMs: 5_000,
+        timeoutMs: 60_000,
         ...(role === 'client' ? {} : { prover: prover() }),
         ...more,
       });
