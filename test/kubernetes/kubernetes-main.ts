@@ -1,7 +1,7 @@
 /**
  * `npm run test:kubernetes`: the life of a cluster on the Kubernetes that KUBECONFIG names, from
  * installation to the loss of everything, while a workload asks for certificates all the time.
- * Everything happens in a namespace of its own, which is removed at the end.
+ * Each step has its own namespace and Coordinators, so steps can run in any selection and order.
  *
  *   npm run test:kubernetes -- [--load-images COMMAND] [--leaders N] [--only STEP,…] [--keep]
  *                              [--stop-node COMMAND --start-node COMMAND]
@@ -10,12 +10,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { describeError } from '@witan/core';
+import { assert, describeError } from '@witan/core';
 import { Kubernetes, Owner } from '@witan/suite';
-import { first, STEPS, type Settings } from './steps.ts';
+import { reportScenario } from '../support/results.ts';
+import { playSteps } from './play.ts';
+import { first, loadImages, STEPS, type Settings } from './steps.ts';
 import { FAULTS } from './doctor/faults.ts';
 import { KubernetesFixture } from './fixture.ts';
-import { describeSeen } from './load.ts';
+import { describeSeen, type LoadResult } from './load.ts';
 
 const USAGE = `Usage: npm run test:kubernetes -- [options]
 
@@ -24,12 +26,12 @@ const USAGE = `Usage: npm run test:kubernetes -- [options]
   --stop-node COMMAND    switches the node {} off, for example "docker stop {}"
   --start-node COMMAND   switches it on again; without both the step \`node\` is skipped
   --release DIR          the dist directory of an earlier release after npm run images; without
-                         it the step \`release\` is skipped
+                         it or the charts of test:charts, the step \`release\` is skipped
   --leaders N            number of leader failures in the steps leaders and node (default 3)
-  --only STEP,...        only these steps, besides install: ${Object.keys(STEPS).join(', ')}
+  --only STEP,...        only these steps, in this order: ${Object.keys(STEPS).join(', ')}
   --faults FAULT,...     only these faults in the step doctor: ${Object.keys(FAULTS).join(', ')}
-  --namespace NAME       default witan-test; must not exist
-  --keep                 leave everything running
+  --namespace NAME       prefix of the steps' namespaces, which must not exist (default witan-test)
+  --keep                 keep the files, and leave the clusters under load running
 `;
 
 const OPTIONS = {
@@ -51,11 +53,11 @@ function selected(list: string | undefined, all: object, problem: string): reado
   const names = list?.split(',') ?? Object.keys(all);
   const unknown = names.find((name) => !Object.hasOwn(all, name));
   if (unknown !== undefined) throw new Error(`${problem} ${unknown}; see --help`);
-  return names;
+  return [...new Set(names)];
 }
 
 function settingsOf(values: Values): Settings {
-  const { 'stop-node': stop, 'start-node': start, 'load-images': loadImages } = values;
+  const { 'stop-node': stop, 'start-node': start, 'load-images': load } = values;
   const leaders = Number(values.leaders);
   if (!Number.isInteger(leaders) || leaders < 1) throw new Error('--leaders: a number from 1');
   return {
@@ -63,30 +65,39 @@ function settingsOf(values: Values): Settings {
     only: selected(values.only, STEPS, '--only: there is no step'),
     faults: selected(values.faults, FAULTS, '--faults: there is no fault'),
     ...(values.release === undefined ? {} : { release: resolve(values.release) }),
-    ...(loadImages === undefined ? {} : { loadImages }),
+    ...(load === undefined ? {} : { loadImages: load }),
     ...(stop === undefined || start === undefined ? {} : { power: { stop, start } }),
   };
 }
 
-async function play(fixture: KubernetesFixture, settings: Settings): Promise<number> {
-  let passed = 0;
-  let failed = 0;
-  const isAlone = settings.only.every((name) => STEPS[name]?.isAlone);
-  for (const [name, step] of Object.entries(STEPS)) {
-    // Nothing can follow an installation that failed.
-    if (failed > 0 || !(settings.only.includes(name) || (step.isNeeded && !isAlone))) continue;
+async function play({ namespace, keep }: Values, settings: Settings): Promise<number> {
+  const directory = mkdtempSync(join(tmpdir(), 'witan-kubernetes-'));
+  const seen: LoadResult[] = [];
+  const run = async (name: string): Promise<string | undefined> => {
+    const step = STEPS[name];
+    assert(step !== undefined, 'the names were checked');
+    const cluster = new Kubernetes(`${namespace}-${name}`);
+    const fixture = new KubernetesFixture(new Owner(cluster, join(directory, name), first.dist));
+    await loadImages(settings, first.archive);
+    await cluster.create();
     try {
-      const skipped = await step.run(fixture, settings);
-      if (skipped === undefined) passed += 1;
-      else process.stdout.write(`SKIPPED ${name}: ${skipped}\n`);
-    } catch (error) {
-      failed += 1;
-      process.stdout.write(`\nFAILED ${name}: ${describeError(error)}\n`);
+      return await step.run(fixture, settings);
+    } finally {
+      seen.push(...fixture.seen);
+      if (!keep) await cluster.remove(name === settings.only.at(-1));
     }
+  };
+  const counts = { passed: 0, failed: 0, skipped: 0 };
+  for await (const outcome of playSteps(settings.only, run)) {
+    const { name, result, detail, seconds } = outcome;
+    reportScenario(outcome);
+    counts[result] += 1;
+    process.stdout.write(`\n${result.toUpperCase()} ${name}: ${detail || `${seconds} s`}\n`);
   }
-  process.stdout.write(`\n${describeSeen(fixture.seen)}`);
-  process.stdout.write(`${passed} passed, ${failed} failed\n`);
-  return failed === 0 ? 0 : 1;
+  if (keep) process.stdout.write(`left running in ${namespace}-STEP; ${directory}\n`);
+  else rmSync(directory, { recursive: true, force: true });
+  process.stdout.write(`\n${describeSeen(seen)}${counts.passed} passed, ${counts.failed} failed\n`);
+  return counts.failed === 0 ? 0 : 1;
 }
 
 async function main(): Promise<number> {
@@ -101,19 +112,7 @@ async function main(): Promise<number> {
     process.stderr.write(`test:kubernetes: ${missing}\n`);
     return 2;
   }
-  const cluster = new Kubernetes(values.namespace);
-  const directory = mkdtempSync(join(tmpdir(), 'witan-kubernetes-'));
-  const fixture = new KubernetesFixture(new Owner(cluster, directory, first.dist));
-  await cluster.create();
-  try {
-    return await play(fixture, settings);
-  } finally {
-    if (values.keep) process.stdout.write(`left running in ${cluster.namespace}; ${directory}\n`);
-    else {
-      await cluster.remove();
-      rmSync(directory, { recursive: true, force: true });
-    }
-  }
+  return await play(values, settings);
 }
 
 process.exitCode = await main().catch((error: unknown) => {

@@ -1,4 +1,4 @@
-/** A second installation, for steps that must not disturb the one under load. */
+/** Installations without the load, under a Pod Security Standard. */
 import assert from 'node:assert/strict';
 import { Kubernetes, Owner } from '@witan/suite';
 import type { KubernetesFixture } from './fixture.ts';
@@ -8,7 +8,7 @@ export async function inOtherNamespace(
   { owner }: KubernetesFixture,
   suffix: string,
   body: (owner: Owner) => Promise<void>,
-  level: 'privileged' | 'baseline' | 'restricted' = 'restricted',
+  level: 'privileged' | 'restricted' = 'restricted',
 ): Promise<void> {
   const cluster = new Kubernetes(`${owner.cluster.namespace}-${suffix}`);
   await cluster.create();

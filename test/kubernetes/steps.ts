@@ -1,4 +1,4 @@
-/** The steps of the test, in their order. */
+/** The steps of the test. Each one installs the Coordinators that it needs. */
 import { join } from 'node:path';
 import { prepareCoordinators, runTemplate, type NodePower } from '@witan/suite';
 import { checkApplications } from './checks/applications.ts';
@@ -18,6 +18,7 @@ import type { KubernetesFixture } from './fixture.ts';
 import { checkTokens } from './checks/tokens.ts';
 import { openUnattended } from './checks/unattended.ts';
 import { replaceCoordinators, upgradeFromRelease } from './checks/upgrade.ts';
+import { buildChartImage, missingForChart } from './public-chart.ts';
 import { deploy } from './workloads.ts';
 
 /** What the user wants of a run. */
@@ -35,10 +36,6 @@ export interface Settings {
 
 /** One step. Gives the reason when it cannot be made here. */
 export interface Step {
-  /** Whether all others stand on it. */
-  readonly isNeeded?: true;
-  /** Whether it installs its own Coordinators, and needs no other step. */
-  readonly isAlone?: true;
   readonly run: (fixture: KubernetesFixture, settings: Settings) => Promise<string | undefined>;
 }
 
@@ -46,9 +43,14 @@ const root = join(import.meta.dirname, '../..');
 /** What is installed first. */
 export const first: Build = buildOf(join(root, 'dist'));
 
-async function load({ loadImages }: Settings, file: string): Promise<void> {
-  if (loadImages === undefined) return;
-  await runTemplate(loadImages, file);
+let lastLoaded: string | undefined;
+
+/** Loads an archive again after another one, which may have taken its tags. */
+export async function loadImages(settings: Settings, file: string): Promise<void> {
+  if (settings.loadImages === undefined || file === lastLoaded) return;
+  lastLoaded = undefined;
+  await runTemplate(settings.loadImages, file);
+  lastLoaded = file;
 }
 
 /** A step that always can be made. */
@@ -61,8 +63,15 @@ function plain(body: (fixture: KubernetesFixture, settings: Settings) => Promise
   };
 }
 
-async function install(fixture: KubernetesFixture, settings: Settings): Promise<void> {
-  await load(settings, first.archive);
+/** A step on a new cluster whose load has received a certificate. */
+function underLoad(body: Parameters<typeof plain>[0]): Step {
+  return plain(async (fixture, settings) => {
+    await install(fixture);
+    await body(fixture, settings);
+  });
+}
+
+async function install(fixture: KubernetesFixture): Promise<void> {
   const yaml = await prepareCoordinators(fixture.owner, 3, 'load');
   await fixture.during('apply to verified deployment', async () => {
     await fixture.cluster.apply(yaml);
@@ -79,25 +88,29 @@ async function talk(fixture: KubernetesFixture): Promise<void> {
   }
 }
 
+/** Without the public chart, the upgrade is still tested, but the step counts as skipped. */
+async function checkRelease(
+  fixture: KubernetesFixture,
+  settings: Settings,
+): Promise<string | undefined> {
+  if (settings.release === undefined) return 'no earlier release was given (--release)';
+  await loadImages(settings, buildOf(settings.release).archive);
+  const missing =
+    settings.loadImages === undefined
+      ? "the public chart's image needs --load-images"
+      : await missingForChart();
+  if (missing === undefined)
+    await loadImages(settings, await buildChartImage(fixture.owner.path('valkey')));
+  await upgradeFromRelease(fixture, settings.release, missing === undefined);
+  return missing;
+}
+
 /** By their names on the command line. */
 export const STEPS: Readonly<Record<string, Step>> = {
-  // These run before the load starts, because `doctor` powers off a node that could have it.
-  applications: {
-    isAlone: true,
-    run: async (fixture, settings) => {
-      await load(settings, first.archive);
-      return await checkApplications(fixture);
-    },
-  },
-  doctor: {
-    ...plain(async (fixture, settings) => {
-      await load(settings, first.archive);
-      await checkDoctor(fixture, settings.faults, settings.power);
-    }),
-    isAlone: true,
-  },
-  install: { ...plain(install), isNeeded: true },
-  forwarder: plain(async (fixture) => {
+  applications: { run: checkApplications },
+  doctor: plain((fixture, { faults, power }) => checkDoctor(fixture, faults, power)),
+  install: plain(install),
+  forwarder: underLoad(async (fixture) => {
     await fixture.during('asked through a forwarder', () => askThroughForwarder(fixture));
   }),
   reapply: plain(checkReapply),
@@ -109,21 +122,22 @@ export const STEPS: Readonly<Record<string, Step>> = {
   backup: plain(checkBackup),
   'restore-scaled': plain(checkRestoreAfterScale),
   tokens: plain(checkTokens),
-  leaders: plain(async (fixture, { leaders }) => {
+  leaders: underLoad(async (fixture, { leaders }) => {
     await deleteLeaders(fixture, leaders);
   }),
-  two: plain(deleteTwo),
-  drain: plain(drainNode),
+  two: underLoad(deleteTwo),
+  drain: underLoad(drainNode),
   node: {
     run: async (fixture, { power, leaders }) => {
       if (power === undefined) return 'nothing says how to switch a node off (--stop-node)';
+      await install(fixture);
       await loseNodes(fixture, power, leaders);
       return undefined;
     },
   },
-  upgrade: plain(async (fixture, settings) => {
+  upgrade: underLoad(async (fixture, settings) => {
     const build = await nextBuild(fixture.owner.path('next'));
-    await load(settings, build.archive);
+    await loadImages(settings, build.archive);
     fixture.owner.dist = build.dist;
     const command = { args: ['upgrade'], replicas: 3, killAt: /1 of 3 replicas/ };
     await replaceCoordinators(fixture, 'rolled to the next build', command);
@@ -131,24 +145,18 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const forget = { args: ['upgrade', '--forget-peers'], replicas: 3, killAt: /\d of 3 replicas/ };
     await replaceCoordinators(fixture, 'forgot the replaced build', forget);
   }),
-  scale: plain(async (fixture) => {
+  scale: underLoad(async (fixture) => {
     const up = { args: ['scale', '5'], replicas: 5, killAt: /Step 2 of/ };
     await replaceCoordinators(fixture, 'scaled from 3 to 5', up);
     // Killed after the members have left, and before their pods are deleted.
     const down = { args: ['scale', '3'], replicas: 3, killAt: /Step 3 of/ };
     await replaceCoordinators(fixture, 'scaled from 5 to 3', down);
   }),
-  release: {
-    run: async (fixture, settings) => {
-      if (settings.release === undefined) return 'no earlier release was given (--release)';
-      await load(settings, buildOf(settings.release).archive);
-      await upgradeFromRelease(fixture, settings.release);
-      return undefined;
-    },
-  },
-  everything: plain(loseEverything),
+  release: { run: checkRelease },
+  everything: underLoad(loseEverything),
   unattended: {
     run: async (fixture) => {
+      await install(fixture);
       const services = await startServices(fixture);
       if ('missing' in services) return services.missing;
       const args = ['upgrade', '--settings', services.settings];
@@ -158,6 +166,5 @@ export const STEPS: Readonly<Record<string, Step>> = {
       return undefined;
     },
   },
-  // Last, because it raises the minimum above the firmware of any slot that is added later.
-  firmware: plain(updateFirmware),
+  firmware: underLoad(updateFirmware),
 };

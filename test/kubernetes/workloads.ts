@@ -6,7 +6,7 @@ import type { KubernetesFixture } from './fixture.ts';
 
 /** Two workloads that call each other. */
 export const TALK: string = join(import.meta.dirname, '../../deploy/examples/talk.yaml');
-/** Long enough for every step that follows, in milliseconds. */
+/** Long enough for any step, in milliseconds. */
 const LOAD_MS = 3_600_000;
 
 /** Sets the manifest and rolls out all workloads. */

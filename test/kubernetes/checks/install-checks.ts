@@ -87,8 +87,10 @@ export async function checkChart(fixture: KubernetesFixture): Promise<string | u
     const generation = ['get', 'statefulset/witan', '--output=jsonpath={.metadata.generation}'];
     await helm(...release);
     assert.equal(await cluster.kubectl(...generation), '1');
+    const hold = '--patch={"spec":{"updateStrategy":{"rollingUpdate":{"partition":3}}}}';
+    await cluster.kubectl('patch', 'statefulset/witan', '--field-manager=witan', hold);
     await helm(...release, '--set', 'tolerations[0].key=other,tolerations[0].operator=Exists');
-    await cluster.kubectl('rollout', 'status', 'statefulset/witan', '--timeout=300s');
+    await owner.witan(['scale', '3', '--no-apply']);
     const pod = await cluster.kubectl('get', 'pods', '--selector', COORDINATORS, '--output=yaml');
     assert.match(pod, /key: other/);
     await scaleChart(owner, chart, () => helm(...release, '--reuse-values'));

@@ -35,10 +35,9 @@ export async function demandEpoch(fixture: KubernetesFixture, expected: number):
   if (epoch !== expected) throw new Error(`epoch ${expected} was expected, and ${epoch} found`);
 }
 
-/** Lets the load go on for a moment, so that each phase has an end of its own. */
+/** Waits until all replicas are ready. */
 export async function settle(fixture: KubernetesFixture, replicas: number): Promise<void> {
   await fixture.cluster.ready(COORDINATORS, replicas);
-  await sleep(2_000);
 }
 
 /** From the start of a pod's container until its replica votes; up to a second less than this. */

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { demandEpoch, members, settle } from './life.ts';
-import { inOtherNamespace, install } from '../other-namespace.ts';
-import { KubernetesFixture } from '../fixture.ts';
+import { install } from '../other-namespace.ts';
+import type { KubernetesFixture } from '../fixture.ts';
+import { installChart, upgradeChart, whileChartServes } from '../public-chart.ts';
 import { TALK } from '../workloads.ts';
 
 const WAITING = 6;
@@ -76,37 +77,52 @@ export async function replaceCoordinators(
   assert.deepEqual((JSON.parse(again) as { steps: unknown }).steps, []);
 }
 
-/** Installs and deploys with the package of an earlier release, and upgrades to this build. */
-export async function upgradeFromRelease(fixture: KubernetesFixture, dist: string): Promise<void> {
-  await inOtherNamespace(
-    fixture,
-    'release',
-    async (owner) => {
-      const own = new KubernetesFixture(owner);
-      const deploy = ['deploy', '-f', TALK, '--namespace', owner.cluster.namespace];
-      const current = owner.dist;
-      owner.dist = dist;
-      await owner.cluster.apply((await install(owner, '--storage', '3Gi')).stdout);
-      await expectCode(owner, 0, deploy);
-      const { root, secret } = await own.told('server');
-      const podsPinBuilds = /\b0\.1\.0\b/.test(await owner.witan(['--version']));
+/**
+ * Installs and deploys with the package of an earlier release, and upgrades to this build.
+ *
+ * @param hasChart whether a public chart serves meanwhile, if the release is 0.4.0 or later
+ */
+export async function upgradeFromRelease(
+  fixture: KubernetesFixture,
+  dist: string,
+  hasChart: boolean,
+): Promise<void> {
+  const { owner, cluster } = fixture;
+  const deploy = ['deploy', '-f', TALK, '--namespace', cluster.namespace];
+  const current = owner.dist;
+  owner.dist = dist;
+  await cluster.apply((await install(owner, '--storage', '3Gi')).stdout);
+  await expectCode(owner, 0, deploy);
+  const { root, secret } = await fixture.told('server');
+  const version = await owner.witan(['--version']);
+  const usesChart = hasChart && !/\b0\.[123]\.0\b/.test(version);
+  if (usesChart) await installChart(owner);
 
-      owner.dist = current;
-      if (podsPinBuilds) {
-        assert.match(await expectCode(owner, WAITING, ['upgrade']), /accept only the builds/);
-        await expectCode(owner, 0, deploy);
-        await owner.cluster.ready(COORDINATORS.replace('=', '!='), 2);
-        await expectCode(owner, 0, [...deploy, '--upgrade-done']);
-      }
-      const pods = await applicationPods(owner);
-      await expectCode(owner, 0, ['upgrade']);
-      await demandEpoch(own, 1);
-      await expectFinished(owner);
-      assert.equal(await applicationPods(owner), pods);
-      const after = await own.told('server');
-      assert.deepEqual([after.root, after.secret], [root, secret]);
-    },
-    'baseline',
+  owner.dist = current;
+  if (/\b0\.1\.0\b/.test(version)) {
+    assert.match(await expectCode(owner, WAITING, ['upgrade']), /accept only the builds/);
+    await expectCode(owner, 0, deploy);
+    await cluster.ready(COORDINATORS.replace('=', '!='), 2);
+    await expectCode(owner, 0, [...deploy, '--upgrade-done']);
+  }
+  const upgrade = async (): Promise<void> => {
+    const pods = await applicationPods(owner);
+    assert.match(await expectCode(owner, 0, ['upgrade']), /3 of 3 replicas are updated/);
+    await demandEpoch(fixture, 1);
+    await expectFinished(owner);
+    assert.equal(await applicationPods(owner), pods);
+  };
+  await (usesChart ? whileChartServes(owner, upgrade) : upgrade());
+  const after = await fixture.told('server');
+  assert.deepEqual([after.root, after.secret], [root, secret]);
+  if (usesChart) await upgradeChart(owner);
+}
+
+async function readPartition({ cluster }: Owner): Promise<string> {
+  return await cluster.kubectl(
+    'get',
+    'statefulset/witan',
+    '-o=jsonpath={..rollingUpdate.partition}',
   );
 }
 
@@ -120,6 +136,8 @@ export async function scaleChart(
   const scale = ['scale', '5', '--helm', chart];
   assert.match(await expectCode(owner, WAITING, scale), /Next: run helm upgrade/);
   await helmUpgrade();
+  assert.equal(await readPartition(owner), '3', 'Helm keeps the partition');
   await expectCode(owner, 0, scale);
+  assert.equal(await readPartition(owner), '0');
   await expectFinished(owner);
 }
