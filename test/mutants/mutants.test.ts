@@ -32,6 +32,7 @@ describe.each([
   ['peer-pods', 45],
   ['simulator', 3],
   ['custody', 13],
+  ['regressions', 8],
 ])('the table of %s', (table, countMin) => {
   it('has enough bugs, with different names', () => {
     const names = new Set(bugsOf(table).map(({ name }) => name));

@@ -9,6 +9,7 @@ import { MUTANTS as JOURNAL } from './journal/table.ts';
 import { PEER_POD_FAULTS } from './peer-pods.ts';
 import { holes } from './policy.ts';
 import { MUTANTS as RAFT } from './raft/table.ts';
+import { REGRESSIONS } from './regressions.ts';
 import { CHANGED_FILE, type SeededBug, type Suite } from './bug.ts';
 
 /** Bugs of one part of the program. */
@@ -187,6 +188,15 @@ const custody: BugTable = {
   suites: [],
 };
 
+const regressions: BugTable = {
+  bugs: REGRESSIONS.map(({ file, test: [test, title], ...bug }) => ({
+    ...bug,
+    file: `packages/${file}`,
+    suite: vitest(test, [`packages/${test}`, '-t', title]),
+  })),
+  suites: [],
+};
+
 /** The tables of planted bugs, by their names in `npm run mutants`. */
 export const TABLES: Readonly<Record<string, BugTable>> = {
   raft,
@@ -196,4 +206,5 @@ export const TABLES: Readonly<Record<string, BugTable>> = {
   'peer-pods': peerPods,
   simulator,
   custody,
+  regressions,
 };

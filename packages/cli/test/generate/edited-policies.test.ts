@@ -296,6 +296,7 @@ describe('Coordinators', () => {
     sealing: undefined,
     simulatedFiles: {},
     keyBroker: true,
+    firstOwners: { keys: [], threshold: 1 },
     allowOldTdxKernel: true,
     credentialFile: SERVICE_ACCOUNT_TOKEN,
   };
