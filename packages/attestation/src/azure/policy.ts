@@ -5,7 +5,7 @@
 import { fromHex, toHex, type Crypto } from '@witan/core';
 import type { CheckList } from '../check-list.ts';
 import type { AzureClaims } from '../azure-claims.ts';
-import { INIT_DATA_PCR, pcrOf, withDriversPcr } from './pod-rules.ts';
+import { DRIVERS_PCR, INIT_DATA_PCR, pcrOf, withDriversPcr } from './pod-rules.ts';
 import type { AzureDemands } from './reference-values.ts';
 import type { CommonClaims } from '../claims.ts';
 
@@ -53,7 +53,11 @@ export function appraiseAzure(
   if (demands.pcrs === 'any') {
     checks.note('register-unchecked', 'no register of the vTPM was compared');
   } else {
-    for (const [pcr, allowed] of Object.entries(withDriversPcr(demands.pcrs))) {
+    const pcrs = withDriversPcr(demands.pcrs);
+    if (!(DRIVERS_PCR in pcrs)) {
+      checks.note('register-unchecked', 'PCR 2: a UEFI driver may have run before the image');
+    }
+    for (const [pcr, allowed] of Object.entries(pcrs)) {
       const found = values.get(`pcr${pcr}`);
       const passed = found !== undefined && allowed.includes(found);
       const wanted = `PCR ${pcr} ${allowed.join(' or ')}`;

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { toHex } from '@witan/core';
 import { parseAzurePodValues, parseReferenceValues, pcrOf } from '../../src/index.ts';
 import { QUOTED_PCRS, testCrypto } from '../../testing/index.ts';
-import { milan, outcomeOf, snpEvidence } from '../support/azure.ts';
+import { milan, outcomeOf, snpEvidence, verdictOf } from '../support/azure.ts';
 import { referenceJson } from '../support/fixture.ts';
 
 const digest = new Uint8Array(32).fill(8);
@@ -78,4 +78,11 @@ it('refuses a UEFI driver unless the values list it (I1)', () => {
   };
   expect(outcomeOf(booted(digest), listed)).toBe('accepted');
   expect(outcomeOf(booted(digest.with(0, 0)), listed)).toBe('AZURE_PCR');
+});
+
+it('reports PCR 2 as unchecked only if the values leave it open', () => {
+  const evidence = snpEvidence({ quote: { pcrs: quoted } });
+  const isReported = (listed: object): boolean =>
+    JSON.stringify(verdictOf(evidence, { pcrs: listed })).includes('PCR 2: a UEFI driver');
+  expect([{ 4: pcrs[4] }, { 2: [separator] }, pcrs].map(isReported)).toEqual([true, false, false]);
 });

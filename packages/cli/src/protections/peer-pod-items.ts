@@ -1,5 +1,5 @@
 /** The items that follow from running as a peer pod on Azure. */
-import type { ReferenceValues } from '@witan/attestation';
+import { DRIVERS_PCR, type ReferenceValues } from '@witan/attestation';
 import { GUEST_ENTRIES } from '@witan/manifest';
 import { HARDENED_IMAGE } from '../reference-values/peer-pods.ts';
 import { currentPod } from './conditions.ts';
@@ -15,9 +15,12 @@ interface Entry {
 export const PEER_POD_ITEMS: Items<Entry> = {
   'pod-image': ({ values }) => {
     if (!('hardware' in values)) return [];
+    const drivers =
+      values.pcrs[DRIVERS_PCR]?.join(' or ') ??
+      'not listed, so Witan 0.4.0 and later refuse every UEFI driver';
     const text =
       `owners who sign state that ${HARDENED_IMAGE}; Witan cannot verify this, and otherwise ` +
-      `the host can impersonate any pod; PCR 4 is ${String(values.pcrs['4'])}`;
+      `the host can impersonate any pod; PCR 4 is ${String(values.pcrs['4'])}; PCR 2 is ${drivers}`;
     return [['host', text]];
   },
   'peer-pod': ({ values, document }) => {

@@ -3,6 +3,7 @@ import { parseReferenceValues, type ReferenceValues } from '@witan/attestation';
 import { azureGuest } from '@witan/tee-sim/testing';
 import { expect, it } from 'vitest';
 import { loosenedBy } from '../../src/protections/downgrades.ts';
+import { PEER_POD_ITEMS } from '../../src/protections/peer-pod-items.ts';
 import { PLATFORM_ITEMS } from '../../src/protections/platform-items.ts';
 
 const { values } = azureGuest({ tee: 'az-snp' });
@@ -53,4 +54,14 @@ it('refuses an entry with a PCR that varies between VMs (I14)', () => {
 
 it("names the trust in the vTPM's stored state (I13)", () => {
   expect(PLATFORM_ITEMS['paravisor']?.(entry()).join()).toContain('vTPM’s stored state');
+});
+
+it.each([
+  [{}, 'PCR 2 is not listed, so Witan 0.4.0 and later refuse every UEFI driver'],
+  [{ 2: ['ab'.repeat(32)] }, 'PCR 2 is abab'],
+])('says what an entry accepts in PCR 2: %j (I13)', (more, text) => {
+  const one = entry({ pcrs: { ...(values['pcrs'] as object), ...more } });
+  expect(PEER_POD_ITEMS['pod-image']?.({ values: one, document: undefined }).join()).toContain(
+    text,
+  );
 });
