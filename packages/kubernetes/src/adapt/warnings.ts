@@ -14,10 +14,17 @@ import { withoutEmptyFields } from '../yaml/empty-fields.ts';
 import { copiedClaims, unsupportedDevices } from './devices.ts';
 import { misplacedAnnotations } from './misplaced.ts';
 import { defaultLimits, relatedIn } from './related.ts';
+import { refusedStopSignals } from './stop-signals.ts';
 import { injectionRequests, reloaderRequests } from './webhooks.ts';
 import { attempt, type Warning } from '../report.ts';
 
-const POD_CHECKS = [injectionRequests, reloaderRequests, defaultLimits, copiedClaims];
+const POD_CHECKS = [
+  injectionRequests,
+  reloaderRequests,
+  defaultLimits,
+  copiedClaims,
+  refusedStopSignals,
+];
 
 export type { Warning };
 

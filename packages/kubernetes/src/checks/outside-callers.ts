@@ -7,7 +7,8 @@ import type { CheckedDeployment } from './deployment.ts';
 import { portsOf, targetsOf } from './ports.ts';
 
 /** A host name in a URL, before a port, or after an option such as `-h`. */
-const HOST = /(?:\/\/|@|(?:^|\s)(?:-h|--host)[ =])([a-z][\w.-]*)|(?<![\w.-])([a-z][\w.-]*):\d/g;
+const HOST =
+  /(?:\/\/|@|(?:^|\s)(?:-h|--host)[ =])([a-z0-9][\w.-]*)|(?<![\w.-])([a-z0-9][\w.-]*):\d/g;
 const HOST_VARIABLE = /HOST|ADDR|SERVER|ENDPOINT/i;
 
 /** The remedy is to move the caller, because an ingress port is also open to the host. */

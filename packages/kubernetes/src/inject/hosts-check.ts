@@ -46,6 +46,7 @@ function namesInFile({ object, spec, source }: PodDraft): readonly string[] {
     optionalList(asFields(alias), 'hostnames').map(({ value }) => String(value)),
   );
   return [
+    textIn(spec, 'hostnameOverride'),
     textIn(spec, 'hostname') || source.name,
     ...(subdomain ? [subdomain, source.namespace] : []),
     ...aliases,

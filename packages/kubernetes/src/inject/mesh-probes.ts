@@ -72,10 +72,15 @@ function requestOf(
   }
   const port = checkPort(given, portOf(container, given));
   if (kind === 'tcpSocket') return { kind: 'tcp', port };
-  if (kind === 'grpc') return { kind: 'grpc', port, service: textIn(action, 'service') ?? '' };
-  const scheme = textIn(action, 'scheme') || 'HTTP';
-  if (scheme !== 'HTTP' && scheme !== 'HTTPS') {
-    throw invalid(requiredField(action, 'scheme'), 'HTTP or HTTPS');
+  if (kind === 'grpc') {
+    const mode = choiceIn(action, 'mode', 'Plaintext', 'TLS');
+    const service = textIn(action, 'service') ?? '';
+    return { kind: 'grpc', port, service, ...(mode === 'TLS' && { mode }) };
+  }
+  const scheme = choiceIn(action, 'scheme', 'HTTP', 'HTTPS');
+  const protocol = choiceIn(action, 'protocol', 'HTTP1', 'HTTP2');
+  if (protocol === 'HTTP2' && scheme !== 'HTTP') {
+    throw invalid(requiredField(action, 'scheme'), 'HTTP, as Kubernetes requires for HTTP2');
   }
   const headers = optionalList(action, 'httpHeaders')
     .map(asFields)
@@ -84,7 +89,13 @@ function requestOf(
       value: textIn(one, 'value') ?? '',
     }));
   const path = (textIn(action, 'path') ?? '').replace(/^\/?/, '/');
-  return { kind: 'http', port, path, scheme, headers };
+  return { kind: 'http', port, path, scheme, headers, ...(protocol === 'HTTP2' && { protocol }) };
+}
+
+function choiceIn(action: Located<Fields>, key: string, usual: string, other: string): string {
+  const value = textIn(action, key) || usual;
+  if (value === usual || value === other) return value;
+  throw invalid(requiredField(action, key), `${usual} or ${other}`);
 }
 
 function portOf(container: Located<Fields>, given: Located): number {

@@ -21,7 +21,8 @@ import {
 } from '../mesh/annotations.ts';
 import { HOSTS_PATH, isNameFile, nameFiles, RESOLVER_PATH } from '../name-files.ts';
 import { INITIALIZER_NAME, RENEWER_NAME, VOLUMES_NAME } from '../objects/names.ts';
-import { mapIn } from '../objects/pods.ts';
+import { mapIn, textIn } from '../objects/pods.ts';
+import { requireOrdinalInHostname } from '../policy/container/hostname.ts';
 import {
   capabilitiesOf,
   numberIn,
@@ -107,8 +108,14 @@ function inject(pod: PodDraft): void {
     ...(searches.length > 0 && { searches }),
     probes: rewriteProbes(pod, isObject(earlier) ? earlier['probes'] : undefined),
   } satisfies MeshSettings;
-  if (hasMembers(templated)) pod.measured.ordinals = true;
-  else if (pod.source.isIndexed === true && subdomain !== undefined) {
+  if (textIn(pod.spec, 'hostnameOverride')?.includes('.') === true) {
+    const expected = 'a name without dots in the mesh: resolvers append its domain to short names';
+    throw invalid(requiredField(pod.spec, 'hostnameOverride'), expected);
+  }
+  if (hasMembers(templated)) {
+    requireOrdinalInHostname(pod.spec);
+    pod.measured.ordinals = true;
+  } else if (pod.source.isIndexed === true && subdomain !== undefined) {
     pod.warnings.push(
       `its pods have no names below ${subdomain} in the mesh; that needs an Indexed Job with a ` +
         `fixed name, at most ${MESH_LIST_MAX} completions and no encrypted volumes`,

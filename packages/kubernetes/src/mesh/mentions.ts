@@ -30,7 +30,7 @@ interface Setting {
 /** A host name with an optional port, and what precedes it in a URL or an option. */
 const ADDRESS = /(\/\/|@|=|^|(?<![\w./-]))([a-z0-9][a-z0-9.-]{0,252})(?::([0-9]{1,5}))?(?![\w.-])/g;
 const VARIABLE = /\$(?:\((\w{1,63})\)|\{(\w{1,63})[^}\n]{0,63}\}|([A-Z_][A-Z0-9_]{0,62}))/g;
-const SERVICE_VARIABLE = /\b([A-Z][A-Z0-9_]{0,62})_SERVICE_HOST\b/g;
+const SERVICE_VARIABLE = /\b([A-Z0-9][A-Z0-9_]{0,62})_SERVICE_HOST\b/g;
 const SRV_PREFIX = /_[a-z0-9-]{1,63}\._tcp\./g;
 const HOST_WORDS = 'host|hostname|addr|address|addresse|server|endpoint|url|uri|seed|peer|node';
 const ROLE_WORDS = 'member|join|broker|master|primary|replicaof|upstream';

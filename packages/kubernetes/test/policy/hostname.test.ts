@@ -85,3 +85,13 @@ it('ties the completion index of a Job to its hostname', async () => {
   expect(refusalsOf(guest, changed(guest, 'POD=db-1', 'POD=db-1-x2x4z'))).toEqual([]);
   expect(refusalsOf(guest, changed(guest, 'INDEX=1', 'INDEX=2'))).not.toEqual([]);
 });
+
+it.each([
+  ['StatefulSet', 'db-1', INDEX],
+  ['Deployment', 'db-5d-x2x4z', INDEX],
+  ['Job', 'db-1-x2x4z', JOB_INDEX],
+])('starts a pod of a %s with hostnameOverride', async (kind, name, index) => {
+  const guest = await guestOf(kind, name, index, { hostnameOverride: 'main.example.com' });
+  const life = changed(guest, RegExp(`(hostname(?:":"|=))${name}`, 'gi'), '$1main.example.com');
+  expect(refusalsOf(guest, life)).toEqual([]);
+});

@@ -50,10 +50,12 @@ export type MeshProbe = {
       readonly kind: 'http';
       readonly path: string;
       readonly scheme: 'HTTP' | 'HTTPS';
+      /** Cleartext HTTP/2 with prior knowledge. Default: HTTP/1.1. */
+      readonly protocol?: 'HTTP2';
       readonly headers: readonly { readonly name: string; readonly value: string }[];
     }
   | { readonly kind: 'tcp' }
-  | { readonly kind: 'grpc'; readonly service: string }
+  | { readonly kind: 'grpc'; readonly service: string; readonly mode?: 'TLS' }
 );
 
 /** The `mesh` entry of a pod's `witan.json`. Its presence puts the pod in the mesh. */
@@ -133,11 +135,15 @@ function readProbe(field: JsonField): MeshProbe {
     return { kind: 'tcp', ...common };
   }
   if (kind.value === 'grpc') {
-    const service = fields.only([...known, 'service']).field('service', '');
-    return { kind: 'grpc', ...common, service: service.string() };
+    const service = fields.only([...known, 'service', 'mode']).field('service', '');
+    const mode = fields.optional('mode');
+    if (mode && mode.value !== 'TLS') throw mode.invalid('TLS');
+    return { kind: 'grpc', ...common, service: service.string(), ...(mode && { mode: 'TLS' }) };
   }
   if (kind.value !== 'http') throw kind.invalid('http, tcp or grpc');
-  const scheme = fields.only([...known, 'path', 'scheme', 'headers']).field('scheme', 'HTTP');
+  const scheme = fields
+    .only([...known, 'path', 'scheme', 'protocol', 'headers'])
+    .field('scheme', 'HTTP');
   if (scheme.value !== 'HTTP' && scheme.value !== 'HTTPS') throw scheme.invalid('HTTP or HTTPS');
   const headers = fields
     .field('headers', [])
@@ -147,5 +153,8 @@ function readProbe(field: JsonField): MeshProbe {
       return { name: header.required('name').string(), value: header.required('value').string() };
     });
   const path = fields.field('path', '/').string();
-  return { kind: 'http', ...common, path, scheme: scheme.value, headers };
+  const probe = { kind: 'http', ...common, path, scheme: scheme.value, headers } as const;
+  const protocol = fields.optional('protocol');
+  if (protocol && protocol.value !== 'HTTP2') throw protocol.invalid('HTTP2');
+  return protocol ? { ...probe, protocol: 'HTTP2' } : probe;
 }

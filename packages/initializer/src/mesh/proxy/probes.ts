@@ -2,7 +2,6 @@
  * Runs the kubelet's probes and HTTP hooks. The requests are measured, and the caller learns only
  * whether one succeeded, so the host cannot use probes to talk to the application.
  */
-import type { IncomingMessage } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -16,11 +15,15 @@ const { request } = process.getBuiltinModule('node:http');
 
 /** The kubelet's limit. */
 const REDIRECTS_MAX = 10;
+/** Headers that HTTP/2 replaces or forbids (RFC 9113 section 8.2.2). */
+const HTTP1_HEADERS = /^(?:host|(?:proxy-)?connection|keep-alive|transfer-encoding|upgrade)$/;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 /** A gRPC message with a `HealthCheckResponse` whose status is SERVING. */
 const SERVING = Buffer.of(0, 0, 0, 0, 2, 0x08, 1);
 
 type Connect = () => Promise<Socket>;
+type Headers = Readonly<Record<string, string>>;
+type Response = readonly [status: number | undefined, location: string | undefined];
 
 /** The probes of one pod. */
 export class Probes {
@@ -85,7 +88,13 @@ export class Probes {
 async function check(probe: MeshProbe, connect: Connect): Promise<boolean> {
   if (probe.kind === 'http') return await checkHttp(probe, connect);
   const socket = await connect();
-  return probe.kind === 'tcp' || (await checkGrpc(probe.service, socket));
+  if (probe.kind === 'tcp') return true;
+  return await checkGrpc(probe, probe.mode === 'TLS' ? withTls(socket, ['h2']) : socket);
+}
+
+/** The connection does not leave the pod. The kubelet does not verify certificates either. */
+function withTls(socket: Socket, ALPNProtocols?: string[]): Socket {
+  return connectTls({ socket, rejectUnauthorized: false, ALPNProtocols }).on('error', ignore);
 }
 
 /** Like the kubelet, follows redirects to the same server and accepts status 200 to 399. */
@@ -105,17 +114,9 @@ async function checkHttp(probe: MeshProbe & { kind: 'http' }, connect: Connect):
   let url = new URL(base + (probe.path.startsWith('/') ? probe.path : `/${probe.path}`));
   for (let redirects = 0; redirects < REDIRECTS_MAX; redirects += 1) {
     const plain = await connect();
-    // The connection does not leave the pod. The kubelet does not verify certificates either.
-    const socket =
-      probe.scheme === 'HTTP' ? plain : connectTls({ socket: plain, rejectUnauthorized: false });
-    const options = { path: url.pathname + url.search, headers, createConnection: () => socket };
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(options, resolve).on('error', reject).end();
-    });
-    const {
-      statusCode = 0,
-      headers: { location },
-    } = response.on('error', ignore);
+    const socket = probe.scheme === 'HTTP' ? plain : withTls(plain);
+    const get = probe.protocol === 'HTTP2' ? getHttp2 : getHttp1;
+    const [statusCode = 0, location] = await get(socket, url.pathname + url.search, headers);
     const isRedirect = [301, 302, 303, 307, 308].includes(statusCode) && location !== undefined;
     const next = isRedirect ? new URL(location, url) : undefined;
     if (next?.origin !== url.origin) return statusCode >= 200 && statusCode < 400;
@@ -124,12 +125,39 @@ async function checkHttp(probe: MeshProbe & { kind: 'http' }, connect: Connect):
   return false;
 }
 
+function getHttp1(socket: Socket, path: string, headers: Headers): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    request({ path, headers, createConnection: () => socket }, (response) => {
+      resolve([response.on('error', ignore).statusCode, response.headers.location]);
+    })
+      .on('error', reject)
+      .end();
+  });
+}
+
+function getHttp2(socket: Socket, path: string, headers: Headers): Promise<Response> {
+  const allowed = Object.entries(headers).filter(([name]) => !HTTP1_HEADERS.test(name));
+  return new Promise((resolve, reject) => {
+    connectHttp2('http://localhost', { createConnection: () => socket })
+      .on('error', reject)
+      .request({ ...Object.fromEntries(allowed), ':path': path, ':authority': headers['host'] })
+      .on('response', (response) => resolve([response[':status'], response.location]))
+      .on('error', reject)
+      .on('close', () => reject(new Error('no response')))
+      .resume();
+  });
+}
+
 /** Calls `grpc.health.v1.Health/Check`. */
-function checkGrpc(service: string, socket: Socket): Promise<boolean> {
+function checkGrpc(
+  { service, mode }: MeshProbe & { kind: 'grpc' },
+  socket: Socket,
+): Promise<boolean> {
   return new Promise((resolve) => {
     const session = connectHttp2('http://localhost', { createConnection: () => socket });
     const stream = session.on('error', ignore).request({
       ':method': 'POST',
+      ':scheme': mode === 'TLS' ? 'https' : 'http',
       ':path': '/grpc.health.v1.Health/Check',
       'content-type': 'application/grpc',
       te: 'trailers',

@@ -16,6 +16,7 @@ import {
 } from '../../objects/names.ts';
 import { readAmounts } from '../../objects/own-resources.ts';
 import { mapIn } from '../../objects/pods.ts';
+import { requireOrdinalInHostname } from '../../policy/container/hostname.ts';
 import { terminationLogOf } from '../../policy/container/mounts.ts';
 import { capabilitiesOf, numberIn } from '../../policy/container/security.ts';
 import { initializerContainer } from '../initializer.ts';
@@ -85,6 +86,7 @@ function inject(pod: PodDraft): void {
   refuseReservedMounts(pod);
   const claims = names.map((name) => encrypt(pod, name));
   pod.measured.volumes = { ordinals: pod.source.kind === 'StatefulSet', claims };
+  if (pod.measured.volumes.ordinals) requireOrdinalInHostname(pod.spec);
   addVolume(pod, { name: STATE_VOLUME, emptyDir: { medium: 'Memory', sizeLimit: '1Mi' } });
   addSidecar(pod, claims);
   const [initializer, renewer] = [pod.own.get(INITIALIZER_NAME), pod.own.get(RENEWER_NAME)];

@@ -31,7 +31,13 @@ export function copyModes(
     const bits = mode === undefined ? DEFAULT_MODE : asMode(mode);
     return [path, hasFsGroup ? bits | FS_GROUP_BITS : bits] as const;
   });
-  const { runAsNonRoot, needsGroup } = initializerUser(pod);
+  const { runAsUser, runAsNonRoot, needsGroup } = initializerUser(pod);
+  if (namesOtherOwner(volume.value, runAsUser)) {
+    pod.warnings.push(
+      `the verified files of volume ${String(volume.value['name'])} belong to user ${runAsUser}, ` +
+        'whatever defaultUser and user say; grant access with fsGroup instead',
+    );
+  }
   if (runAsNonRoot && !hasFsGroup && modes.some(([, mode]) => isPrivate(mode))) {
     pod.warnings.push(
       `volume ${String(volume.value['name'])} has files that only root can read, and the ` +
@@ -44,6 +50,16 @@ export function copyModes(
   const moved = (mode: number): number => (mode | (mode << 3)) & 0o700;
   return Object.fromEntries(
     modes.map(([path, mode]) => [path, isPrivate(mode) ? moved(mode) : mode]),
+  );
+}
+
+/** Whether a volume, at any depth, gives a file to another user than this one. */
+function namesOtherOwner(value: unknown, user: number): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return Object.entries(value).some(([key, item]) =>
+    (key === 'user' || key === 'defaultUser') && typeof item === 'number'
+      ? item !== user
+      : namesOtherOwner(item, user),
   );
 }
 

@@ -2,7 +2,14 @@
  * The pod's hostname and the environment variables that repeat it. The host chooses which replica a
  * pod is, but all containers must be told the same: volumes and identities depend on the ordinal.
  */
-import { asFields, optionalList, type Fields, type Located } from '../../fields.ts';
+import {
+  asFields,
+  invalid,
+  optionalList,
+  requiredField,
+  type Fields,
+  type Located,
+} from '../../fields.ts';
 import { mapIn, textIn } from '../../objects/pods.ts';
 import type { HostnamePart } from '../document.ts';
 import { JOB_INDEX } from './environment.ts';
@@ -30,9 +37,23 @@ const OF_JOB: ReadonlyMap<string, HostnamePart> = new Map([
 ]);
 
 /** Pattern of the hostnames that the pod may have. `setHostnameAsFQDN` appends a domain. */
-export function hostnamePattern({ kind, name, isNameGenerated }: PolicySource): string {
-  if (kind !== 'StatefulSet' || isNameGenerated) return ANY_HOSTNAME;
+export function hostnamePattern({ kind, name, isNameGenerated, spec }: PolicySource): string {
+  if (kind !== 'StatefulSet' || isNameGenerated || textIn(spec, 'hostnameOverride'))
+    return ANY_HOSTNAME;
   return `^${name.replaceAll('.', '\\.')}-(0|[1-9][0-9]{0,9})(\\.[a-z0-9.-]{1,190})?$`;
+}
+
+/**
+ * For pods whose volumes or certificate depend on the ordinal in their hostname.
+ *
+ * @throws KubernetesError KUBERNETES_FIELD_INVALID
+ */
+export function requireOrdinalInHostname(spec: Located<Fields>): void {
+  if (!textIn(spec, 'hostnameOverride')) return;
+  throw invalid(
+    requiredField(spec, 'hostnameOverride'),
+    "no hostnameOverride: the mesh and encrypted volumes read the pod's ordinal from its hostname",
+  );
 }
 
 /** The container's environment variables whose value follows from the hostname. */
@@ -54,6 +75,7 @@ export function hostnameVariables(
 }
 
 function partsByField({ kind, spec }: PolicySource): ReadonlyMap<string, HostnamePart> {
+  if (textIn(spec, 'hostnameOverride')) return new Map();
   if (kind === 'StatefulSet') return OF_STATEFUL_SET;
   if (kind === 'Job' || kind === 'CronJob') return OF_JOB;
   const isNamed = NAMED_KINDS.has(kind) && !textIn(spec, 'hostname');
