@@ -26,6 +26,9 @@ class LongestFirst extends BaseSequencer {
 const FILES = [...testFiles()];
 /** Node loads the product's sources, which run faster without vitest's support for `vi.mock`. */
 const NATIVE = { server: { deps: { external: [/\/(packages|chaos)\/[^/]+\/(src|testing)\//] } } };
+/** Node loads these even for tests that mock, so mocks do not apply inside them. */
+const LEAVES =
+  /\/packages\/(attestation|core|downloads|kubernetes|manifest|oci|protocol|raft-ts)\/src\//;
 const TIMEOUTS = { testTimeout: 60_000, hookTimeout: 60_000 };
 const UNIT = { ...NATIVE, ...TIMEOUTS };
 const CLUSTER = { ...NATIVE, testTimeout: 180_000, hookTimeout: 180_000 };
@@ -39,7 +42,8 @@ function project(
   const include = FILES.filter(([, owner]) => owner === name).map(([file]) => file);
   // The default of one second is too short on a busy machine.
   const expect = { poll: { timeout: 10_000 } };
-  return { test: { name, include, expect, setupFiles: ['scripts/test-seed.ts'], ...options } };
+  const setupFiles = ['scripts/test-seed.ts', 'scripts/test-cleanup.ts'];
+  return { test: { name, include, expect, setupFiles, ...options } };
 }
 
 export default defineConfig({
@@ -49,14 +53,16 @@ export default defineConfig({
     globalSetup: ['scripts/test-bundles.ts'],
     sequence: { sequencer: LongestFirst },
     projects: [
-      project('pure', { ...UNIT, isolate: false }),
       project('shared', { ...UNIT, isolate: false }),
+      project('clocks', { ...UNIT, isolate: false }),
       project('isolated', UNIT),
       // Another mode gets another Vite server. A shared one would cache the decisions of `NATIVE`.
-      project('mocked', { ...TIMEOUTS, mode: 'mocked' }),
-      project('slow', UNIT),
+      project('mocked', { ...TIMEOUTS, server: { deps: { external: [LEAVES] } }, mode: 'mocked' }),
+      project('slow', { ...UNIT, isolate: false }),
+      project('slow-isolated', UNIT),
       project('smoke', CLUSTER),
-      project('integration', CLUSTERS),
+      project('integration', { ...CLUSTERS, isolate: false }),
+      project('integration-isolated', CLUSTERS),
       project('clients', CLUSTERS),
     ],
   },

@@ -6,8 +6,8 @@ const ROOT = join(import.meta.dirname, '..');
 
 /** The projects that `npm test`, `npm run test:e2e` and `npm run test:clients` run. */
 export const SUITES = {
-  fast: ['pure', 'shared', 'isolated', 'mocked', 'smoke'],
-  e2e: ['slow', 'integration'],
+  fast: ['shared', 'clocks', 'isolated', 'mocked', 'smoke'],
+  e2e: ['slow', 'slow-isolated', 'integration', 'integration-isolated'],
   clients: ['clients'],
 } as const;
 
@@ -69,41 +69,43 @@ export const SLOW: readonly string[] = [
   'test/volumes/protocol.test.ts',
 ];
 
-/** Packages without I/O. Their test files share processes, so modules are loaded once. */
-const PURE = ['packages/{core,raft-ts,manifest,attestation,state-machine,replica,keys}/test/**'];
-
-/** Packages with I/O whose test files share processes too. */
-const SHARED = [
-  'packages/{cli,client,coordinator,evidence,kubernetes,oci,telemetry}/test/**',
-  'packages/{downloads,floor-keeper,journal,tee-sim,transport}/test/**',
-  'packages/initializer/test/{*,renewer/*}',
-  'chaos/suite/test/**',
-  'test/{repository,testkit/test}/**',
+/** Test files share processes, so that modules are loaded once. These run alone. */
+const ISOLATED = [
+  // The simulator instruments the product's classes.
+  'chaos/simulator/test/**',
+  // It checks the process's buffer budget.
+  'packages/initializer/test/mesh/buffers.test.ts',
+  'test/{images,package}/**',
 ];
 
-/** These test helpers register hooks when imported, which happens once for each process. */
-const REGISTERS_HOOKS = /support\/(daemon|hierarchy|pod)\.ts'/;
+/** A file runs alone if its source matches one of these. */
+const NEEDS_PROCESS = [
+  // These helpers register hooks when imported, which happens once for each process.
+  /support\/(daemon|hierarchy|pod)\.ts'/,
+  // Measurements of the whole process.
+  /process\.(memoryUsage|getActiveResourcesInfo)|\bqueryObjects\(/,
+  // Changes that vitest cannot undo.
+  /process\.chdir|process\.env\S* = |\.prototype\.\w+ = /,
+];
 
 /** Replaces a module, or spies on one of its exports. */
 const MOCKS_MODULES = /\bvi\.(?:mock|doMock|resetModules)\b|import \* as (\w+) .*spyOn\(\1,/s;
 
-/** A file that fakes timers, changes globals or measures memory runs alone. */
-const CHANGES_GLOBALS = [
-  /\bvi\.(spyOn|stub|useFakeTimers|setSystemTime)/,
-  /process\.(chdir|memoryUsage)|\bqueryObjects\(|process\.env\S* = |\.prototype\.\w+ = /,
-];
+/** Modules may remember a time, so these files share processes only with each other. */
+const FAKES_CLOCK = /\bvi\.(useFakeTimers|setSystemTime|spyOn\((performance|Date)\b)/;
 
 /** The project of a test file, given its path relative to the repository and its source. */
 export function projectOf(file: string, source: string): Project {
   const isIn = (globs: readonly string[]): boolean => globs.some((glob) => matchesGlob(file, glob));
   if (isIn(SMOKE)) return 'smoke';
-  if (isIn(INTEGRATION)) return 'integration';
   if (isIn(CLIENTS)) return 'clients';
-  if (isIn(SLOW)) return 'slow';
+  const isAlone = isIn(ISOLATED) || NEEDS_PROCESS.some((pattern) => pattern.test(source));
+  const isShared = !isAlone && !FAKES_CLOCK.test(source);
+  if (isIn(INTEGRATION)) return isShared ? 'integration' : 'integration-isolated';
+  if (isIn(SLOW)) return isShared ? 'slow' : 'slow-isolated';
   if (MOCKS_MODULES.test(source)) return 'mocked';
-  if (CHANGES_GLOBALS.some((pattern) => pattern.test(source))) return 'isolated';
-  if (isIn(PURE)) return 'pure';
-  return isIn(SHARED) && !REGISTERS_HOOKS.test(source) ? 'shared' : 'isolated';
+  if (isAlone) return 'isolated';
+  return isShared ? 'shared' : 'clocks';
 }
 
 /** All test files, relative to the repository, with their projects. */

@@ -27,10 +27,21 @@ describe('suites', () => {
     ["vi.mock('node:dns');", 'mocked'],
     ["import * as a from './a.ts';\nvi.spyOn(a, 'b');", 'mocked'],
     ['process.memoryUsage();', 'isolated'],
-    ['vi.useFakeTimers();', 'isolated'],
+    ['vi.useFakeTimers();', 'clocks'],
+    ["vi.spyOn(performance, 'now');", 'clocks'],
+    ["vi.spyOn(client, 'close');", 'shared'],
     ["process.env['HOME'] = '/';", 'isolated'],
   ])('run a file with %s as %s', (source, project) => {
     expect(projectOf('packages/telemetry/test/new.test.ts', source)).toBe(project);
+  });
+
+  it.each([
+    ['expect(1).toBe(1);', ''],
+    ['process.memoryUsage();', '-isolated'],
+    ['vi.useFakeTimers();', '-isolated'],
+  ])('keep a slow file with %s out of npm test', (source, suffix) => {
+    expect(projectOf('test/integration/new.test.ts', source)).toBe(`integration${suffix}`);
+    expect(projectOf('test/mutants/new.test.ts', source)).toBe(`slow${suffix}`);
   });
 });
 
