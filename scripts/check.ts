@@ -2,11 +2,16 @@
  * `npm run check`: runs the named gates, or all of them, and says in one line what each one found.
  * Exit code 1 when a gate found something, or looked at nothing.
  */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import type { Finding, GateReport } from './gates/gate.ts';
 import { gates } from './gates/index.ts';
 
 const root = join(import.meta.dirname, '..');
+/** These slow gates use one core and share no work with the others, so they run beside them. */
+const BACKGROUND: ReadonlySet<string> = new Set(['format', 'unused']);
 
 function render({ file, line, message }: Finding): string {
   return `  ${file}${line === undefined ? '' : `:${line}`}  ${message}`;
@@ -34,9 +39,28 @@ async function runGate(name: string): Promise<boolean> {
   return report.checkedCount > 0 && report.findings.length === 0;
 }
 
+/** Starts a gate in another process. @returns a function that waits for it and prints its report */
+function startGate(name: string): () => Promise<boolean> {
+  const child = spawn(process.execPath, [import.meta.filename, name], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  const ended = Promise.all([text(child.stdout), once(child, 'close')]);
+  return async () => {
+    const [output] = await ended;
+    const report = output.replace(/\n\d+ gates passed.*\n$/, '');
+    console.log(report === '' ? `FAILED ${name}: ended without a report` : report);
+    return child.exitCode === 0;
+  };
+}
+
 const wanted = process.argv.slice(2);
 const names = wanted.length > 0 ? wanted : Object.keys(gates);
-const failed: string[] = [];
-for (const name of names) if (!(await runGate(name))) failed.push(name);
-console.log(`${names.length - failed.length} gates passed, ${failed.length} failed`);
-process.exitCode = failed.length === 0 ? 0 : 1;
+const background = names.filter((name) => names.length > 1 && BACKGROUND.has(name));
+const runs = [
+  ...names.filter((name) => !background.includes(name)).map((name) => () => runGate(name)),
+  ...background.map(startGate),
+];
+let failed = 0;
+for (const run of runs) if (!(await run())) failed += 1;
+console.log(`${names.length - failed} gates passed, ${failed} failed`);
+process.exitCode = failed === 0 ? 0 : 1;

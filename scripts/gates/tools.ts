@@ -73,7 +73,10 @@ const formatted = /\.(ts|mts|mjs|js|json|md|ya?ml)$/;
 /** Compares every text file with prettier's output. */
 export function checkFormat(root: string): GateReport {
   const options = ['--config', join(toolRoot, '.prettierrc.json')];
-  const result = runTool('prettier', [...options, '--list-different', '.'], root);
+  // Keyed by each file's content, the options and prettier's version.
+  const location = join(root, 'node_modules/.cache/witan/prettier.json');
+  const cache = ['--cache', '--cache-strategy=content', `--cache-location=${location}`];
+  const result = runTool('prettier', [...options, ...cache, '--list-different', '.'], root);
   const findings = result.stdout
     .split('\n')
     .filter((file) => file !== '')
