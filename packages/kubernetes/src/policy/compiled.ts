@@ -37,7 +37,9 @@ const PAGE_BYTES = 65_536;
 const PAGES = 5;
 const JSON_FORMAT = 0;
 
-/** @param code of the module */
+const modules = new WeakMap<Uint8Array, WebAssembly.Module>();
+
+/** @param code of the module, which is compiled once and must not change afterwards */
 export function loadCompiled(code: Uint8Array): CompiledRules {
   const memory = new WebAssembly.Memory({ initial: PAGES });
   const textAt = (address: number): string => {
@@ -52,7 +54,8 @@ export function loadCompiled(code: Uint8Array): CompiledRules {
     throw new Error(`compiled rules gave up: ${textAt(address)}`);
   };
   const env = { memory, opa_abort: abort, opa_println: unknown, ...Object.fromEntries(builtins) };
-  const module = new WebAssembly.Module(Uint8Array.from(code));
+  const module = modules.get(code) ?? new WebAssembly.Module(Uint8Array.from(code));
+  modules.set(code, module);
   const rules = new WebAssembly.Instance(module, { env }).exports as unknown as Exports;
   const write = (value: unknown): readonly [address: number, length: number] => {
     const bytes = utf8(JSON.stringify(value));

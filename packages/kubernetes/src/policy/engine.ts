@@ -35,10 +35,12 @@ export const EXPLAINED: Readonly<Record<string, string>> = {
   ExecProcessRequest: 'exec_refused_by',
 };
 
+let ownCode: Uint8Array | undefined;
+
 /** @param compiled WebAssembly of the rules, in place of that of this version */
 export function openPolicy(pod: PodPolicy, compiled?: Uint8Array): PolicyEngine {
-  const code = compiled ?? gunzipSync(Buffer.from(COMPILED_RULES, 'base64'));
-  const policy = loadCompiled(code);
+  ownCode ??= gunzipSync(Buffer.from(COMPILED_RULES, 'base64'));
+  const policy = loadCompiled(compiled ?? ownCode);
   let loaded: Fields | undefined;
   const ask = (rule: string, request: unknown): unknown => {
     const entrypoint = `agent_policy/${rule}`;
