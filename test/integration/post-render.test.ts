@@ -4,6 +4,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { generateKeyPairSync } from 'node:crypto';
+import { cachedEntry } from '@witan/tee-sim';
 import { skipUnless } from '@witan/testkit/needs';
 import { expect, it, onTestFinished } from 'vitest';
 import { VALUES } from '../../packages/cli/testing/reference-values.ts';
@@ -35,7 +36,7 @@ it(
     };
     for (const [name, text] of Object.entries(files)) await writeFile(join(directory, name), text);
     const read = (name: string): Promise<string> => readFile(join(directory, name), 'utf8');
-    const helm = await openHelm(directory, ENTRY);
+    const helm = await openHelm(directory, await cachedEntry(ENTRY));
     const template = ['template', 'shop', CHART, '--namespace', 'store'];
     const config = '--config=witan-config.yaml';
 

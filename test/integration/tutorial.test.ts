@@ -5,12 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
+import { cachedEntry } from '@witan/tee-sim';
 import { commandsInScript, parseProblem, shellBlocks } from '../repository/command-lines.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 /** In a checkout, `npx witan` runs this program. Calling it directly cannot reach a registry. */
 const NPX = `npx() { [ "$1" = witan ] && shift && "$NODE" "$WITAN" "$@"; }`;
-const WITAN = join(ROOT, 'packages/devcluster/bin/witan.mjs');
+const WITAN = join(ROOT, 'packages/devcluster/src/main.ts');
 /** The sections that other tests run: the quickstart, test:kubernetes and the drills. */
 const ELSEWHERE = ['Run the quickstart', 'Deploy to Kubernetes', 'Simulate a malicious host'];
 
@@ -23,7 +24,8 @@ async function runBlocks(blocks: readonly string[]): Promise<string> {
     HOME: cwd,
     NODE: process.execPath,
     NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(cwd, 'cache'),
-    WITAN,
+    WITAN: await cachedEntry(WITAN),
+    WITAN_TEST_BUNDLES: process.env['WITAN_TEST_BUNDLES'],
     WITAN_IMAGES: process.env['WITAN_IMAGES'],
   };
   const shell = async (script: string): Promise<string> => {
