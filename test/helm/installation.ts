@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { upCluster, waitForStatuses, type DevCluster } from '@witan/devcluster';
+import { layoutOf, upCluster, waitForStatuses, type DevCluster } from '@witan/devcluster';
 import { SIMULATED_SECRET } from '@witan/kubernetes';
 import { INITDATA_ANNOTATION } from '@witan/manifest';
+import { placeCommonVendor } from '@witan/tee-sim/testing';
 import type { Build } from './builds.ts';
 import type { Pod } from './objects.ts';
 import { ENTRYPOINT, StartFailure, type Files, type Volumes } from './pod.ts';
@@ -34,6 +35,7 @@ export class Installation {
     builds: readonly [Build, ...Build[]],
     slotCount = 1,
   ): Promise<Installation> {
+    placeCommonVendor(layoutOf(directory).tee);
     const cluster = await upCluster({
       directory,
       slotCount,
@@ -62,7 +64,11 @@ export class Installation {
 
   /** Runs a command that must succeed, with a configuration directory that lasts. */
   async witan(...argv: readonly string[]): Promise<string> {
-    const env = { HOME: this.path('home'), WITAN_ENDPOINTS: this.cluster.endpoints.join() };
+    const env = {
+      HOME: this.path('home'),
+      NODE_COMPILE_CACHE: this.path('compile-cache'),
+      WITAN_ENDPOINTS: this.cluster.endpoints.join(),
+    };
     const command = [process.execPath, this.build.cli, ...argv];
     const { ok, stdout, stderr } = await start(command, { cwd: this.path('.'), env }).outcome;
     assert.ok(ok, stderr);

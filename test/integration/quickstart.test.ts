@@ -4,8 +4,9 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { isRunning, sleepMs } from '@witan/devcluster';
+import { isRunning, layoutOf, sleepMs } from '@witan/devcluster';
 import { REPOSITORY_ROOT } from '@witan/tee-sim';
+import { placeCommonVendor } from '@witan/tee-sim/testing';
 
 const MAIN = join(REPOSITORY_ROOT, 'packages/devcluster/src/quickstart-main.ts');
 let directory = '';
@@ -91,7 +92,8 @@ async function pidsOf(file: string): Promise<readonly number[]> {
 
 it('leaves no process when `dev up` is interrupted', async () => {
   const home = join(directory, 'dev');
-  const main = join(REPOSITORY_ROOT, 'packages/devcluster/src/main.ts');
+  placeCommonVendor(layoutOf(home).tee);
+  const main = join(REPOSITORY_ROOT, 'packages/devcluster/bin/witan.mjs');
   const child = spawn(process.execPath, [main, 'dev', 'up', '--directory', home], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });

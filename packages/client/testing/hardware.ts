@@ -28,7 +28,6 @@ export const COORDINATOR: Launch = { measurement: 'c0'.repeat(48), hostData: '0c
 
 export function makeHardware(): Hardware {
   const hierarchy = commonVendor('Milan');
-  // Each provider signs a chip certificate with a 4096-bit RSA key.
   const providers = new Map<string, Provider>();
   const provider = ({ measurement, hostData }: Launch): Provider => {
     const guest = { measurement: fromHex(measurement), hostData: fromHex(hostData) };

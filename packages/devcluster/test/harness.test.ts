@@ -3,10 +3,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { clientOf, upCluster, waitForStatuses } from '@witan/devcluster';
+import { clientOf, layoutOf, upCluster, waitForStatuses } from '@witan/devcluster';
+import { placeCommonVendor } from '@witan/tee-sim/testing';
 
 it('gives DEVCLUSTER_STEP_FAILED, and stops when interrupted', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'witan-harness-'));
+  placeCommonVendor(layoutOf(directory).tee);
   const cluster = await upCluster({ directory, slotCount: 1, exitWithParent: true });
   try {
     const never = waitForStatuses(cluster, 'the moon', () => false, 300);

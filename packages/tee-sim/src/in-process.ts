@@ -44,6 +44,9 @@ export interface InProcessTdxGuest extends TdMeasurements {
   readonly withoutLocalMeasurements?: boolean;
 }
 
+/** As in the daemon, a chip's key is derived and certified once for all its guests. */
+const CHIPS = new WeakMap<Hierarchy, Chips>();
+
 /** Each call is one launch, with an own REPORT_ID. */
 export function inProcessEvidenceProvider(
   hierarchy: Hierarchy,
@@ -52,7 +55,8 @@ export function inProcessEvidenceProvider(
   const { measurement, hostData, chip = 'chip-0', overrides = {}, faults = {} } = guest;
   const reportId = new Uint8Array(randomBytes(32));
   const identity = { measurement, hostData, reportId, chip };
-  const host = { hierarchy, chips: new Chips(hierarchy) };
+  const host = { hierarchy, chips: CHIPS.get(hierarchy) ?? new Chips(hierarchy) };
+  CHIPS.set(hierarchy, host.chips);
   const { makeReport, endorsements } = snpGuest(host, identity, overrides, guest.collateral);
   const tree = new TsmTree({ privlevelFloor: overrides.vmpl ?? 0, makeReport, faults });
   const provider = createTsmProvider({ fs: treeFileSystem(tree) });

@@ -2,12 +2,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { allServe, runInitializer, startDeployment, waitForStatuses } from '@witan/devcluster';
+import { allServe, runInitializer, waitForStatuses } from '@witan/devcluster';
 import { expect, it, onTestFinished } from 'vitest';
+import { deploy } from '../../support/deployment.ts';
 
 it('moves a replica to Azure, where it serves a pod', { timeout: 300_000 }, async () => {
   const directory = await mkdtemp(join(tmpdir(), 'witan-azure-'));
-  const deployment = await startDeployment(directory, { tee: 'hybrid' });
+  const deployment = await deploy(directory, { tee: 'hybrid' });
   const { cluster } = deployment;
   onTestFinished(async () => {
     await cluster.shutdown();

@@ -13,9 +13,10 @@ import {
 } from '@witan/attestation';
 import { createClient, type ClientOptions } from '@witan/client';
 import { assert } from '@witan/core';
-import { coordinatorValues, startDeployment, type DevCluster } from '@witan/devcluster';
+import { coordinatorValues, type DevCluster } from '@witan/devcluster';
 import type { Prove } from '@witan/evidence';
 import { nodeCrypto, systemClock } from '@witan/keys';
+import { deploy } from '../../support/deployment.ts';
 
 let directory = '';
 let cluster: DevCluster;
@@ -24,7 +25,7 @@ let options: ClientOptions;
 beforeAll(async () => {
   vi.stubEnv('WITAN_SIM_TIMING', 'tdx');
   directory = await mkdtemp(join(tmpdir(), 'witan-slow-'));
-  ({ cluster } = await startDeployment(directory, { slotCount: 1, tee: 'tdx' }));
+  ({ cluster } = await deploy(directory, { slotCount: 1, tee: 'tdx' }));
   options = {
     endpoints: cluster.endpoints,
     coordinators: await coordinatorValues(cluster),

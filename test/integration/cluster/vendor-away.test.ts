@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { assert } from '@witan/core';
 import {
+  layoutOf,
   runInitializer,
   runWitan,
   startDeployment,
@@ -20,7 +21,7 @@ import {
   loadOrCreateHierarchy,
   type HardwarePlan,
 } from '@witan/tee-sim';
-import { startSimulatedVendor } from '@witan/tee-sim/testing';
+import { placeCommonVendor, startSimulatedVendor } from '@witan/tee-sim/testing';
 import { skipUnless } from '@witan/testkit/needs';
 
 const BARE: HardwarePlan = {
@@ -127,6 +128,7 @@ async function prepare(started: DevCluster): Promise<void> {
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'witan-vendor-'));
+  placeCommonVendor(layoutOf(join(directory, 'cluster')).tee);
   deployment = await startDeployment(directory, { operators: true, allowOverrides: true, prepare });
 }, TEST_MS);
 

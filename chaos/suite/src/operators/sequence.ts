@@ -2,8 +2,9 @@
 import { appendFile, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '@witan/core';
-import { upCluster } from '@witan/devcluster';
+import { layoutOf, upCluster } from '@witan/devcluster';
 import { SimRandom } from '@witan/simulator';
+import { placeCommonVendor } from '@witan/tee-sim/testing';
 import type { FaultSpan } from '../report/run-report.ts';
 import * as changes from './changes.ts';
 import * as losses from './losses.ts';
@@ -83,6 +84,7 @@ export async function playSequence(
   const now = (): number => Math.round(performance.now() - beganMs);
   const steps: FaultSpan[] = [];
   const failures: string[] = [];
+  placeCommonVendor(layoutOf(join(directory, 'cluster')).tee);
   const cluster = await upCluster({
     directory: join(directory, 'cluster'),
     slotCount: plan.replicas,
