@@ -64,6 +64,7 @@ import { fetchManifestRange, type GenerationRange } from './responses/manifests.
 import type { ClientOptions } from './options.ts';
 import { PodCalls, type PodClient } from './pod/pod-client.ts';
 import {
+  fetchRecoveredManifest,
   fetchRecoveryHeader,
   sendShare,
   type ShareSubmission,
@@ -201,6 +202,14 @@ export interface Client extends PodClient {
   submitShare(submission: ShareSubmission): Promise<SubmittedShare>;
   /** The newest recovery header on the disks of a sealed cluster. It is not verified. */
   getRecoveryHeader(cluster: ClusterId): Promise<RecoveryHeader | undefined>;
+  /**
+   * The manifest with which a sealed cluster would continue after a transition. It comes from an
+   * attested replica, and is not signed.
+   *
+   * @returns `sealed` until shares have decrypted that state; undefined if no replica of version
+   *   0.5.0 or later is recovering
+   */
+  getRecoveredManifest(transition: Sha256Hex): Promise<Uint8Array | 'sealed' | undefined>;
   /** Downloads an encrypted backup of the current state, and verifies its signature. */
   saveBackup(): Promise<SavedBackup>;
   /** Reports that a backup is stored, which ends the warnings that the cluster has none. */
@@ -414,6 +423,14 @@ class CoordinatorClient extends PodCalls implements Client {
 
   getRecoveryHeader(cluster: ClusterId): Promise<RecoveryHeader | undefined> {
     return this.#calls.run((attempt) => fetchRecoveryHeader(attempt, this.#anchors, cluster));
+  }
+
+  async getRecoveredManifest(transition: Sha256Hex): Promise<Uint8Array | 'sealed' | undefined> {
+    const answers = await this.#atEach(this.#calls.connector.endpoints, (attempt) =>
+      fetchRecoveredManifest(attempt, this.#anchors, transition),
+    );
+    const found = answers.find((one) => one instanceof Uint8Array);
+    return found ?? (answers.includes('sealed') ? 'sealed' : undefined);
   }
 
   async saveBackup(): Promise<SavedBackup> {

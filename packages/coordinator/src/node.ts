@@ -59,6 +59,7 @@ import { viewOf, type ReplicaView } from './monitoring/view.ts';
 import { attestedPeers } from './peers/attested-peers.ts';
 import { PeerNetwork } from './peers/network.ts';
 import { BackupCoverage } from './recovery/backup-coverage.ts';
+import { DecryptedLogs } from './recovery/decrypted-logs.ts';
 import { PendingRestore } from './recovery/pending-restore.ts';
 import { recoveryPorts } from './recovery/ports.ts';
 import { recordProcessorKey } from './services/rotation-due.ts';
@@ -180,6 +181,7 @@ class Wiring {
   readonly #rules: Rules;
   readonly #network: PeerNetwork;
   readonly #commands: LeaderCommands;
+  readonly #decrypted = new DecryptedLogs();
   readonly #replica: Replica;
   readonly #services: ServiceContext;
   readonly #server: AttestedServer<PeerClaims>;
@@ -377,6 +379,7 @@ class Wiring {
       sendSnapshot: (to, parcel) => this.#network.sendSnapshot(to, parcel),
       openKeyring: (seed, clusterId, epoch) => this.#storage.openKeyring(seed, clusterId, epoch),
       recovery: recoveryPorts({
+        decrypted: this.#decrypted,
         directories: earlier,
         incarnation: this.#peer.incarnation,
         onEvent: this.#event,
@@ -424,6 +427,7 @@ class Wiring {
       clock: systemClock,
       replica: this.#replica,
       restore: new PendingRestore(this.#replica, initdata.firstOwners !== undefined, restoreBackup),
+      decrypted: this.#decrypted,
       backups: new BackupCoverage(),
       capacity: this.#capacity,
       writer: new Writer({

@@ -19,12 +19,14 @@ import { CliError, wrongOption } from '../errors.ts';
 import { SIMULATED_WARNING, type Output } from '../output/printer.ts';
 import { ownerNames } from '../trust/recoveries.ts';
 import { describeProgress, progressToJson, type NameOf } from './progress-text.ts';
+import { approvedManifest, showApproved } from './approved-manifest.ts';
 import {
-  approvedManifest,
-  newestTransition,
-  showApproved,
+  decryptedState,
+  newestState,
+  placeholderFor,
   type RecoveredState,
-} from './approved-manifest.ts';
+} from './recovered-state.ts';
+import { refuseStaleManifest } from './stale-manifest.ts';
 import type { GivenShares } from '../shares/given-shares.ts';
 import { furthestView, watchRecovery, type RecoveryObservation } from './watch.ts';
 import { connect, expectationsOf, storeOf } from '../trust/connect.ts';
@@ -34,6 +36,7 @@ export interface RecoverOptions extends TrustOptions {
   readonly share?: readonly string[];
   readonly key?: readonly string[];
   readonly ownerKey?: readonly string[];
+  readonly previous?: string;
   readonly initdata?: readonly string[];
   readonly acceptMissing?: readonly string[];
   /** False for `--no-floor`. */
@@ -71,8 +74,8 @@ export async function recoverWith(
     const plan = await planOf(context, options, clusterId);
     const client = await connect(context, options, plan.manifest.coordinators, plan.expected);
     try {
-      const reviewed = await showApproved(context, plan, options);
-      const nextManifest = await approve(context, client, plan, options, restore?.state);
+      const session = { context, client, plan, options, shares };
+      const { reviewed, nextManifest } = await approve(session, restore?.state);
       const next = (await restore?.send(plan.manifest)) ?? '';
       const given = { shares, nextManifest };
       await refuseUnknownSlots(client, options.acceptMissing ?? []);
@@ -96,34 +99,71 @@ export async function recoverWith(
   }
 }
 
-/** @returns undefined if no owner approves a manifest, or the cluster is already serving */
-async function approve(
-  context: CommandContext,
-  client: Client,
-  plan: Plan,
-  options: RecoverOptions,
-  restored: RecoveredState | undefined,
-): Promise<ShareSubmission['nextManifest']> {
-  const { ownerKey, initdata } = options;
+interface Session {
+  readonly context: CommandContext;
+  readonly client: Client;
+  readonly plan: Plan;
+  readonly options: RecoverOptions;
+  readonly shares: readonly RecoveryShare[];
+}
+
+interface Approved {
+  /** Its result has the list of protections that the owners were shown. */
+  readonly reviewed: CommandContext;
+  /** Absent if no owner approves a manifest, or the cluster is already serving. */
+  readonly nextManifest?: ShareSubmission['nextManifest'];
+}
+
+async function approve(session: Session, restored: RecoveredState | undefined): Promise<Approved> {
+  const { context, plan, options } = session;
+  const { ownerKey, manifest: path } = options;
   if (ownerKey === undefined) {
-    if (initdata !== undefined)
-      warnUnused(context, '--initdata', 'no --owner-key approves a manifest');
-    return undefined;
+    for (const name of ['initdata', 'previous'] as const) {
+      if (options[name] !== undefined)
+        warnUnused(context, `--${name}`, 'no --owner-key approves a manifest');
+    }
+    return { reviewed: context };
   }
-  if (options.manifest === undefined) {
+  if (path === undefined) {
     throw wrongOption({ option: '--owner-key', expected: '--manifest as well', found: 'none' });
   }
-  if (restored !== undefined) return await approvedManifest(context, plan, restored, ownerKey);
-  const transitionHash = await newestTransition(
-    context,
-    client,
-    plan.clusterId,
-    timeoutMsOf(options),
-  );
-  if (transitionHash === undefined) return undefined;
-  const isSeen = plan.expected.floor?.transitionHash === transitionHash;
-  const state = { transitionHash, manifest: isSeen ? plan.active : undefined };
-  return await approvedManifest(context, plan, state, ownerKey);
+  const state = restored ?? (await stateOnDisk(session));
+  if (state === 'serving') return { reviewed: await showApproved(context, plan, options) };
+  if (state === 'sealed') {
+    context.printer.note(
+      `${path} is not approved yet: this machine has not seen the manifest on the disks. Rerun ` +
+        'this command once enough shares have decrypted them.\n',
+    );
+    return { reviewed: context, nextManifest: placeholderFor(plan.manifest) };
+  }
+  const verified = plan.expected.floor && { ...plan.expected.floor, manifest: plan.active };
+  const comparison = { file: plan.manifest, state, verified };
+  await refuseStaleManifest(context, { ...options, manifest: path }, comparison);
+  const active = state.manifest ?? plan.active;
+  const reviewed = await showApproved(context, { ...plan, active }, options);
+  return { reviewed, nextManifest: await approvedManifest(context, plan, state, ownerKey) };
+}
+
+/** Submits the shares early if only the replicas can tell the manifest. */
+async function stateOnDisk(session: Session): Promise<RecoveredState | 'serving' | 'sealed'> {
+  const { context, client, plan, options, shares } = session;
+  const sealed = { context, client, clusterId: plan.clusterId, timeoutMs: timeoutMsOf(options) };
+  const state = await newestState(sealed);
+  if (state === 'serving') return state;
+  if (state.transitionHash === plan.expected.floor?.transitionHash)
+    return { ...state, manifest: plan.active };
+  const known = await client.getRecoveredManifest(state.transitionHash);
+  if (known === undefined) return state;
+  if (known === 'sealed') {
+    await refuseUnknownSlots(client, options.acceptMissing ?? []);
+    const given = { shares, nextManifest: placeholderFor(plan.manifest) };
+    await submitAll(() => undefined, client, plan, given, options);
+    context.printer.note(
+      'Submitted the shares. The cluster stays sealed until a manifest is approved.\n',
+    );
+  }
+  const decrypted = await decryptedState(sealed);
+  return decrypted === 'sealed' && options.previous !== undefined ? state : decrypted;
 }
 
 interface Plan {

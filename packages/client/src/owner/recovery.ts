@@ -3,7 +3,7 @@
  * replica without a cluster, so they are unsigned and do not raise the floor. The result is
  * verified afterwards through the deployment, its history and its high-water mark.
  */
-import { toHex, type ClusterId, type Secret } from '@witan/core';
+import { fromHex, toHex, type ClusterId, type Secret, type Sha256Hex } from '@witan/core';
 import {
   decodeRecoveryHeaderUnverified,
   encodeFloor,
@@ -18,7 +18,7 @@ import {
   type GetRecoveryResponse,
   type RecoveryProgress as WireProgress,
 } from '@witan/protocol';
-import { approvalMessage, packManifest } from '@witan/transport';
+import { approvalMessage, packManifest, unpackManifest } from '@witan/transport';
 import type { Anchors } from '../connection/anchors.ts';
 import type { Attempt } from '../connection/connector.ts';
 import { ClientError } from '../errors.ts';
@@ -156,11 +156,23 @@ export async function fetchRecovery(
   return recoveryView(progress);
 }
 
+/** See `Client.getRecoveredManifest`. @throws as `fetchRecovery` */
+export async function fetchRecoveredManifest(
+  attempt: Attempt,
+  anchors: Anchors,
+  transition: Sha256Hex,
+): Promise<Uint8Array | 'sealed' | undefined> {
+  const { manifest } = await askRecovery(attempt, anchors, { manifestOf: fromHex(transition) });
+  if (manifest === undefined) return undefined;
+  return manifest.byteLength === 0 ? 'sealed' : await unpackManifest(manifest);
+}
+
 async function askRecovery(
   { connection, timeoutMs }: Attempt,
   anchors: Anchors,
+  request: { readonly manifestOf?: Uint8Array } = {},
 ): Promise<GetRecoveryResponse> {
-  const wire = await connection.unary(RecoveryService.method.getRecovery, {}, { timeoutMs });
+  const wire = await connection.unary(RecoveryService.method.getRecovery, request, { timeoutMs });
   const { progress } = wire;
   // A genuine replica with the disk of another cluster: what it says is about that cluster.
   if (progress !== undefined && progress.clusterId.byteLength > 0) {

@@ -17,6 +17,7 @@ import type { Output } from '../../output/printer.ts';
 import { ownerNames } from '../../trust/recoveries.ts';
 import { openOwnShares, readShares, type GivenShares } from '../../shares/given-shares.ts';
 import { recoverWith, type RecoverOptions } from '../../recovery/recover.ts';
+import { isLater } from '../../recovery/recovered-state.ts';
 import { describeConsequences, positionOf } from './consequences.ts';
 import { checkRoot, checkSigner, readBackupFile, type BackupFile } from './file.ts';
 import { readCoordinatorValues } from '../../reference-values/reference-values-file.ts';
@@ -120,13 +121,15 @@ export async function restoreBackup(
     checkRoot(backup, pinned);
   }
   context.printer.note(summaryOf(path, header, pinned).text + describeConsequences(backup, pinned));
-  const latest = pinned && parseAccepted(pinned.manifest);
+  const verified = pinned && parseAccepted(pinned.manifest);
   const isLatest = pinned?.floor.transitionHash === transitionHash;
-  const restored = backup.contents?.manifest ?? (isLatest ? latest : undefined);
+  const restored = backup.contents?.manifest ?? (isLatest ? verified : undefined);
+  const latest = pinned && isLater(header.floor, pinned.floor) ? restored : verified;
   const check = (manifest: ValidatedManifest): Promise<string> =>
     checkTarget(context, options, backup, { trusted: manifest, latest, restored });
   if (options.acceptLoss !== true) {
-    const manifest = options.manifest === undefined ? latest : await readManifest(options.manifest);
+    const manifest =
+      options.manifest === undefined ? verified : await readManifest(options.manifest);
     await preview(context, manifest && check(manifest));
     throw new CliError('CLI_LOSS_NOT_ACCEPTED');
   }
@@ -134,7 +137,7 @@ export async function restoreBackup(
   const accepted = { ...options, acceptMissing: [...(options.acceptMissing ?? []), loss] };
   const given = await givenShares(context, header, options);
   await recoverWith(context, accepted, given, {
-    state: { transitionHash, manifest: restored },
+    state: { transitionHash, position: header.floor, manifest: restored },
     send: async (manifest) => {
       const next = await check(manifest);
       await upload(context, options, manifest, backup);

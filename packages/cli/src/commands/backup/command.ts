@@ -75,6 +75,7 @@ export const BACKUP_COMMANDS: readonly Definition[] = [
       '--accept-missing <slot...>': 'restore without these slots, or the floor-keeper',
       '--manifest <file>': 'trust these Coordinators (default: the last verified ones)',
       '--owner-key <file>': repeatable('approve --manifest as the next manifest'),
+      '--previous <hash>': 'let --manifest change anything in the state with this transition',
       '--upload-token <token>': 'token in WITAN_RESTORE_BACKUP, if no first owner signs the upload',
       ...INITDATA,
       '--no-floor': 'restore from a machine that has never verified the cluster',

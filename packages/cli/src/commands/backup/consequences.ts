@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import type { PinnedDeployment } from '@witan/client';
 import { diffManifests, type BackupHeader, type ValidatedManifest } from '@witan/manifest';
 import { describeDiff } from '../../approvals/changes.ts';
+import { isLater } from '../../recovery/recovered-state.ts';
 import { rotationOf, type BackupFile, type Contents } from './file.ts';
 import { parseAccepted } from '../../manifests/manifest-file.ts';
 
@@ -58,7 +59,7 @@ function manifests({ header, contents }: BackupFile, pinned: PinnedDeployment | 
     `its manifest. The manifest returns to generation ${generation}: owners, workloads and ` +
     'builds that were removed since then are accepted again.\n';
   if (pinned === undefined) return returns;
-  if (pinned.floor.transitionHash === transitionHash) {
+  if (pinned.floor.transitionHash === transitionHash || isLater(header.floor, pinned.floor)) {
     return `its manifest, generation ${generation}; this machine has seen no later one\n`;
   }
   if (contents === undefined) return returns;

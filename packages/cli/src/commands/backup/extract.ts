@@ -20,6 +20,7 @@ import {
 } from '../../installation/reference-values.ts';
 import { installedServices } from '../../installation/services.ts';
 import { shellWord } from '../../output/shell-word.ts';
+import { isLater } from '../../recovery/recovered-state.ts';
 import { VERSION } from '../../version.ts';
 import { checkSigner, readBackupFile, type Contents } from './file.ts';
 import { storeOf, verifiedCluster } from '../../trust/connect.ts';
@@ -52,8 +53,13 @@ export async function extractBackup(
     : verifiedCluster(store, clusterId));
   if (pinned === undefined) context.printer.note(UNVERIFIED);
   else checkSigner(header, pinned);
+  const isAhead =
+    pinned !== undefined &&
+    isLater(header.floor, pinned.floor) &&
+    header.floor.transitionHash !== pinned.floor.transitionHash;
+  const latest = isAhead ? contents?.manifest.bytes : pinned?.manifest;
   const documents = [
-    { path: join(options.out, 'latest-manifest.json'), content: pinned?.manifest },
+    { path: join(options.out, 'latest-manifest.json'), content: latest },
     { path: join(options.out, 'manifest.json'), content: contents?.manifest.bytes },
     {
       path: join(options.out, SETTINGS_ENTRY),

@@ -16,7 +16,7 @@ import { connect } from '../../trust/connect.ts';
 export interface Manifests {
   /** The one that says who may get a share. */
   readonly trusted: ValidatedManifest;
-  /** The last one that this machine verified, and that running pods have presumably seen. */
+  /** The latest that this machine knows, and that running pods have presumably seen. */
   readonly latest: ValidatedManifest | undefined;
   /** The backup's own, if it is known. */
   readonly restored: ValidatedManifest | undefined;

@@ -12,6 +12,7 @@ export const RECOVERY_COMMANDS: readonly Definition[] = [
       '--manifest <file>':
         'send the share only to Coordinators in this manifest (default: the last verified one)',
       '--owner-key <file>': repeatable('approve --manifest, so that the recovered cluster uses it'),
+      '--previous <hash>': 'let --manifest change anything in the state with this transition',
       ...INITDATA,
       ...VERBOSE,
       '--no-floor': "do not send this machine's floor",

@@ -22,12 +22,13 @@ import {
  */
 export async function recover(context: CommandContext, options: RecoverOptions): Promise<void> {
   if (options.status === true) {
-    const { share, key, ownerKey, acceptMissing, wait } = options;
+    const { share, key, ownerKey, previous, acceptMissing, wait } = options;
     const given = Object.entries({
       share,
       key,
       'owner-key': ownerKey,
       'accept-missing': acceptMissing,
+      previous,
       wait,
     });
     for (const [name, value] of given) {

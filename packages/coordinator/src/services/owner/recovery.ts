@@ -2,11 +2,16 @@
  * The recovery service: owners submit their shares to any replica. Clients are not authenticated,
  * because a share is its own proof (see `keys`) and no response is secret.
  */
-import { CodedError, fromHex } from '@witan/core';
+import { CodedError, fromHex, toHex } from '@witan/core';
 import { KeysError } from '@witan/keys';
 import { RecoveryService, type SubmitShareRequest } from '@witan/protocol';
 import { ReplicaError, type ShareSubmission } from '@witan/replica';
-import { PublicError, serviceRegistration, type ServiceRegistration } from '@witan/transport';
+import {
+  packManifest,
+  PublicError,
+  serviceRegistration,
+  type ServiceRegistration,
+} from '@witan/transport';
 import type { PeerClaims } from '../../evidence/rules.ts';
 import { shareFromWire, wordFromWire, nextManifestFromWire } from '../../peers/recovery-wire.ts';
 import type { ServiceContext } from '../context.ts';
@@ -16,6 +21,7 @@ import { acceptableManifest, inLargeTurn } from './received-manifests.ts';
 
 /** Maximum submissions per connection; more than any cluster has owners. */
 const SUBMISSIONS_MAX = 128;
+const TRANSITION_HASH_BYTES = 32;
 
 export function recoveryService(context: ServiceContext): ServiceRegistration<PeerClaims> {
   const submissions = new WeakMap<object, number>();
@@ -54,11 +60,13 @@ export function recoveryService(context: ServiceContext): ServiceRegistration<Pe
       }
     },
 
-    getRecovery: () => {
+    getRecovery: async ({ manifestOf }) => {
       const known = context.restore.recoveryProgress();
-      if (known === undefined) return Promise.resolve({});
-      const recoveryHeaders = [...known.headers];
-      return Promise.resolve({ progress: progressToWire(known), recoveryHeaders });
+      if (known === undefined) return {};
+      const answer = { progress: progressToWire(known), recoveryHeaders: [...known.headers] };
+      if (manifestOf.byteLength !== TRANSITION_HASH_BYTES) return answer;
+      const manifest = context.decrypted.manifestOf(context.replica, toHex(manifestOf));
+      return { ...answer, manifest: await packManifest(manifest?.bytes ?? new Uint8Array()) };
     },
   });
 }

@@ -1214,6 +1214,12 @@ export declare const SubmitShareResponseSchema: GenMessage<SubmitShareResponse>;
  * @generated from message witan.user.v1.GetRecoveryRequest
  */
 export declare type GetRecoveryRequest = Message<"witan.user.v1.GetRecoveryRequest"> & {
+  /**
+   * Also asks for the manifest of the state that ends with this transition. Since 0.5.0.
+   *
+   * @generated from field: bytes manifest_of = 1;
+   */
+  manifestOf: Uint8Array;
 };
 
 /**
@@ -1241,6 +1247,14 @@ export declare type GetRecoveryResponse = Message<"witan.user.v1.GetRecoveryResp
    * @generated from field: repeated bytes recovery_headers = 2;
    */
   recoveryHeaders: Uint8Array[];
+
+  /**
+   * The manifest with which that state would continue, compressed if it is large. Empty unless this
+   * replica has decrypted the state, and knows no better one. Absent before 0.5.0.
+   *
+   * @generated from field: optional bytes manifest = 3;
+   */
+  manifest?: Uint8Array | undefined;
 };
 
 /**
