@@ -31,7 +31,7 @@ const FAILED_ERRORS = {
   CLI_NO_SHARES:
     'no owner holds a recovery share; give owners the recovery role, and set recoveryThreshold in the manifest',
   CLI_REVISION_UNREADABLE:
-    'a revision record is missing or has an unknown format; upgrade the CLI, or, if a recovery lost the record, run witan application remove and deploy again',
+    'a revision record is missing or has an unknown format; upgrade the CLI, or, if a recovery lost the record, deploy or upgrade the application first',
   CLI_OLD_PODS_RUNNING:
     'pods of the previous version are still running, and would lose their identity; finish the rollout or delete these pods, then rerun the command',
   CLI_OUTPUT_OUTDATED:

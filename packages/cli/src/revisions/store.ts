@@ -106,8 +106,10 @@ export class Revisions {
     // A manifest that owners supplied in a recovery can list records that were lost.
     const found = reader && (await fetchDocuments(reader, list?.revisions ?? []));
     for (const entry of found ?? []) store.#chunks.set(...entry);
+    const active = reader?.deployment.manifest.applications.get(application);
+    const proposed = list?.current === active?.current ? undefined : list?.current;
     store.all = await store.#read(
-      list?.revisions.filter((one) => one === list.current || found?.has(one)) ?? [],
+      list?.revisions.filter((one) => one === proposed || found?.has(one)) ?? [],
     );
     store.all = store.all.map((one) => store.#confined(one, manifest));
     store.current = store.all.find(({ digest }) => digest === list?.current);
@@ -303,16 +305,16 @@ export class Revisions {
     this.all = [revision, ...this.all.filter(({ digest }) => digest !== revision.digest)];
   }
 
-  /** Records what runs already, for an application that has no revisions yet. */
+  /** Records what runs already, for an application that has no current revision. */
   begin(content: NewRevision): void {
     this.current = this.add(content);
-    this.all = [this.current];
+    this.include(this.current);
   }
 
   /** Undoes `begin`. */
   clear(): void {
+    this.all = this.all.filter((one) => one !== this.current);
     this.current = undefined;
-    this.all = [];
   }
 
   /**

@@ -4,6 +4,7 @@ import { fieldsOf } from '@witan/core';
 import { POLICY_ENTRY } from '@witan/manifest';
 import { initdataIn, newestPods, partOf, type Part } from '../applications/parts.ts';
 import { readDocuments, type Documents } from '../protections/documents.ts';
+import { UNKNOWN_OPTIONS } from '../revisions/details.ts';
 import type { Recorded } from '../revisions/held-values.ts';
 import { INITDATA_FILE, type NewRevision, type Revisions } from '../revisions/store.ts';
 import { StoredValues } from '../revisions/stored-values.ts';
@@ -19,9 +20,7 @@ const RESOLVED_TAG = /^(.+:[^/@]+)@(sha256:[0-9a-f]{64})$/;
 export async function openRecorded(
   { active, keep }: Session,
   revisions: Revisions,
-  complete: (first: NewRevision, recorded: Recorded) => Promise<NewRevision> | NewRevision = (
-    first,
-  ) => first,
+  complete?: (first: NewRevision, recorded: Recorded) => Promise<NewRevision> | NewRevision,
 ): Promise<Recorded> {
   const recorded = { revisions, stored: await StoredValues.of(revisions) };
   if (active === undefined || keep === undefined) return recorded;
@@ -38,12 +37,11 @@ export async function openRecorded(
         users.every((user) => part.workloads.has(user)),
     );
     const first = revisionOfPart(revisions, part, await readDocuments({ manifest: keep }));
-    revisions.begin(
-      await complete(
-        { ...first, secrets: new Map(own.map(([name]) => [name, undefined])) },
-        recorded,
-      ),
-    );
+    const draft = { ...first, secrets: new Map(own.map(([name]) => [name, undefined])) };
+    // A record that a restore has lost may have had options that the pods do not show.
+    const unknown = active.manifest.applications.has(application) ? [UNKNOWN_OPTIONS] : [];
+    const completed = await complete?.(draft, recorded);
+    revisions.begin(completed ?? { ...draft, options: [...draft.options, ...unknown] });
   }
   return recorded;
 }

@@ -98,6 +98,8 @@ export function rollBackApplication(
     const paths = [REFERENCE_VALUES, (await storedReferenceValues(context, options)) ?? []].flat();
     const launchRecords = await readLaunchRecords(documents, options.allowDowngrade ? [] : paths);
     if (current === undefined) {
+      if (target.deployment.manifest.applications.has(application))
+        throw new CliError('CLI_REVISION_UNREADABLE', { fields: { application } });
       const plan = await planRollback(target, application, options);
       const { manifest } = target.deployment;
       if (!options.allowDowngrade)

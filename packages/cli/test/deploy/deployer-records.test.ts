@@ -16,11 +16,12 @@ import type { ReleaseJob } from '../../src/commands/helm/release.ts';
 import { parseStored } from '../../src/manifests/manifest-file.ts';
 import { adviceOnKey } from '../../src/owner-keys/unreadable-shares.ts';
 import { readRevisions } from '../../src/revisions/deployed.ts';
+import { UNKNOWN_OPTIONS } from '../../src/revisions/details.ts';
 import { withRecords } from '../../src/revisions/proposal.ts';
 import { packFiles, sealRevision, type Chunks, type Draft } from '../../src/revisions/revision.ts';
 import { INITDATA_FILE, Revisions } from '../../src/revisions/store.ts';
 import { StoredValues } from '../../src/revisions/stored-values.ts';
-import { revisionOfPart } from '../../src/rollout/recorded.ts';
+import { openRecorded, revisionOfPart } from '../../src/rollout/recorded.ts';
 import { assignAuthor } from '../../src/rollout/revision-steps.ts';
 import { planRetiring, restoreRevision } from '../../src/rollout/rollback.ts';
 import type { Session } from '../../src/rollout/session.ts';
@@ -294,4 +295,23 @@ it('mentions a share only for a key that has one', async () => {
     'Keep key.pem: it approves changes and decrypts its share.\n',
     'Keep key.pem: it approves changes.\n',
   ]);
+});
+
+it('continues after a restore has lost the current record, and keeps the others (I14)', async () => {
+  const { reader, manifest: active } = await after(owners);
+  const lost = documentDigest(utf8('lost'), nodeCrypto);
+  const list = { current: lost, revisions: [lost, owners] };
+  const manifest = withRevisions(active, 'shop', { part: generated.part, list });
+  // A proposal must have its record.
+  await expect(readRevisions('shop', reader, manifest)).rejects.toMatchObject({
+    code: 'CLI_REVISION_UNREADABLE',
+  });
+  const restored = { ...reader.deployment, manifest };
+  const client = Object.assign(reader.client, {
+    listSecrets: () => Promise.resolve({ secrets: [] }),
+  });
+  const revisions = await readRevisions('shop', { ...reader, client, deployment: restored });
+  const session = { active: restored, keep: fixture.desk.path('manifest.json') } as Session;
+  await openRecorded(session, revisions);
+  expect(revisions.all).toMatchObject([{ options: [UNKNOWN_OPTIONS] }, { digest: owners }]);
 });
