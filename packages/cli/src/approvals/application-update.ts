@@ -8,7 +8,6 @@ import {
   type ValidatedManifest,
   type JsonObject,
 } from '@witan/manifest';
-import { removeWithData } from './purge.ts';
 import { submit, type UpdateOptions, type Updated } from './submit.ts';
 import type { CommandContext } from '../context.ts';
 import { CliError } from '../errors.ts';
@@ -89,16 +88,12 @@ function settledList({ applications }: ValidatedManifest, name: string): Revisio
   return settled;
 }
 
-/** Removes an application's workloads and Services. Its data stays without `deleteData`. */
-export function removeApplication(
+/** Removes an application's workloads and Services. Its data stays. */
+export function removeWorkloads(
   context: CommandContext,
   application: string,
-  options: UpdateOptions & { readonly keepsRevisions?: boolean; readonly deleteData?: boolean },
+  options: UpdateOptions & { readonly keepsRevisions?: boolean },
 ): Promise<Updated> {
-  if (options.deleteData === true) {
-    const remove = () => removeApplication(context, application, { ...options, deleteData: false });
-    return removeWithData(context, application, options, remove);
-  }
   return change(context, options, ({ deployment: { manifest: active } }) => {
     if (!active.applications.has(application)) existingPart(active, application);
     const list = options.keepsRevisions === true ? settledList(active, application) : undefined;

@@ -1,7 +1,7 @@
 /** `--delete-data` deletes only what it has announced, and starts only if it can finish (I16). */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import * as change from '../../src/approvals/change.ts';
-import { removeWithData } from '../../src/approvals/purge.ts';
+import { removeWithData } from '../../src/revisions/purge.ts';
 import type { Updated } from '../../src/approvals/submit.ts';
 import * as trust from '../../src/trust/trust.ts';
 import { surroundings } from '../support/surroundings.ts';

@@ -5,7 +5,7 @@ import { trusted, type TrustOptions } from '../../trust/trust.ts';
 import type { CommandContext } from '../../context.ts';
 import { SIMULATED_WARNING, table } from '../../output/printer.ts';
 import { applicationsOf, partOf, rollingOutIn } from '../../applications/parts.ts';
-import { removeApplication } from '../../approvals/application-update.ts';
+import { removeApplication } from '../../revisions/purge.ts';
 import { retireApplication, rollBackApplication } from '../../rollout/rollback.ts';
 import type { RollbackOptions, UpdateOptions } from '../../approvals/application-update.ts';
 

@@ -3,8 +3,7 @@ import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { withRevisions } from '../../applications/merge.ts';
 import { applicationsOf, NO_PART } from '../../applications/parts.ts';
-import { removeApplication } from '../../approvals/application-update.ts';
-import { requirePurging } from '../../approvals/purge.ts';
+import { removeApplication, requirePurging } from '../../revisions/purge.ts';
 import { refuseDroppedCrl } from '../../checks/lost-records.ts';
 import type { CommandContext } from '../../context.ts';
 import {

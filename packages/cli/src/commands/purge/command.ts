@@ -6,6 +6,7 @@ import { APPROVAL, CLUSTER, MANIFEST } from '../flags.ts';
 const NOTES = `
   Items are named secret/NAME, volume/WORKLOAD/NAME/ORDINAL and transit-key/WORKLOAD/KEY. In a
   pattern, * matches any characters. Without --delete-data, the command only lists the items.
+  An item that a retained revision uses matches only its full name.
 
   One change deletes up to 256 items. With all keys at hand, the command makes as many changes as it
   needs. With --propose or --prepare, run it again after each one has taken effect.`;

@@ -2,30 +2,34 @@
 import type { Client } from '@witan/client';
 import { itemText, type UnusedItem } from '@witan/manifest';
 import { reportGiven, type CollectOptions } from '../../approvals/one-by-one.ts';
-import { purgeItems } from '../../approvals/purge.ts';
+import { purgeItems } from '../../revisions/purge.ts';
 import { certificateOf } from '../../certificates/stored.ts';
 import type { CommandContext } from '../../context.ts';
+import { missingOption } from '../../errors.ts';
+import { readRetained, withoutRetained } from '../../revisions/retained.ts';
 import { withClient, type TrustOptions } from '../../trust/trust.ts';
+
+type Options = TrustOptions & CollectOptions & { readonly deleteData?: boolean };
 
 /** @throws CliError for owner keys; ClientError */
 export async function purge(
   context: CommandContext,
   patterns: readonly string[],
-  options: TrustOptions & CollectOptions & { readonly deleteData?: boolean },
+  options: Options,
 ): Promise<void> {
   await withClient(context, options, async (client) => {
     const { clusterId } = await client.getDeployment();
     const unused = await client.listUnused();
     const matching = unused.filter((item) => patterns.some((one) => matches(one, itemText(item))));
-    const kept = await certificatesAmong(
-      client,
-      matching.filter((item) => !patterns.includes(itemText(item))),
-    );
+    const unnamed = matching.filter((item) => !patterns.includes(itemText(item)));
+    const kept = await certificatesAmong(client, unnamed);
     for (const item of kept)
       context.printer.note(
         `Keeping ${itemText(item)}: only its full name matches a certificate.\n`,
       );
-    const found = matching.filter((item) => !kept.has(item));
+    const others = unnamed.filter((item) => !kept.has(item));
+    const free = new Set(await unretained(context, options, client, others));
+    const found = matching.filter((item) => free.has(item) || patterns.includes(itemText(item)));
     const deleted = options.deleteData === true;
     const open = deleted ? await purgeItems(context, options, client, found) : undefined;
     if (open === 'prepared') return;
@@ -39,6 +43,24 @@ export async function purge(
       items.length === 0 ? 'No unused item matches.\n' : text,
     );
   });
+}
+
+/** Without a key, a list may have too many items, but a deletion must not. */
+async function unretained(
+  context: CommandContext,
+  options: Options,
+  client: Client,
+  items: readonly UnusedItem[],
+): Promise<readonly UnusedItem[]> {
+  if (items.length === 0) return items;
+  const retainedBy = await readRetained(context, options, client);
+  if (retainedBy !== undefined) return withoutRetained(context, retainedBy, items);
+  if (options.deleteData === true) {
+    const expected = 'a key to read what earlier revisions use, or full names instead of patterns';
+    throw missingOption({ option: '--owner-key', expected });
+  }
+  context.printer.note('Warning: without --owner-key, this includes what earlier revisions use.\n');
+  return items;
 }
 
 /** A key is unused while its request is with the CA, and may have no other copy (I16). */
