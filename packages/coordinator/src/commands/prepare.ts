@@ -29,7 +29,9 @@ import {
   reachedQuota,
   saltFor,
   SALTS_SINCE,
+  SECRET_GUARDS_SINCE,
   SERIAL_BYTES,
+  sharesDeployedSecret,
   versionNeeded,
   PRUNING_SINCE,
   type CommandResult,
@@ -170,10 +172,10 @@ async function prepareManifest(
   const unable = await activatePruning(operation, options);
   if (unable !== undefined) return answered(options, tooOld(unable));
   let { command, result } = await manifestCommand(operation, options);
-  if (!isAccepted(result)) {
+  if (!needsEntry(operation, result, options)) {
     await options.confirm();
     ({ command, result } = await manifestCommand(operation, options));
-    if (!isAccepted(result)) return answered(options, result);
+    if (!needsEntry(operation, result, options)) return answered(options, result);
   }
   const lagging = await activateVersion(operation, options);
   return lagging === undefined ? ordered(command, true) : answered(options, tooOld(lagging));
@@ -236,14 +238,25 @@ async function preparePlain(
   options: PreparerOptions,
 ): Promise<Prepared> {
   const first = command();
-  if (!isAccepted(options.view.preview(first, options.crypto))) {
+  if (!needsEntry(operation, options.view.preview(first, options.crypto), options)) {
     await options.confirm();
     const result = options.view.preview(first, options.crypto);
-    if (!isAccepted(result)) return answered(options, result);
+    if (!needsEntry(operation, result, options)) return answered(options, result);
   }
   // Only for a request that would be accepted: only owners may activate a version.
   const lagging = await activateVersion(operation, options);
   return lagging === undefined ? ordered(first, false) : answered(options, tooOld(lagging));
+}
+
+/** A repeated request changes nothing, and no limit applies to it, so it is not logged (I10). */
+function needsEntry(
+  operation: Operation,
+  result: CommandResult,
+  { view }: PreparerOptions,
+): boolean {
+  // An approval's key is only for the change that it may complete.
+  const hasKey = operation.kind !== 'approve' && 'requestKey' in operation;
+  return isAccepted(result) && !(hasKey && view.resultOf(operation.requestKey) !== undefined);
 }
 
 /** A full history refuses every manifest until then. Only owners may activate a version. */
@@ -274,7 +287,16 @@ async function activateVersion(
   if (operation.kind === 'set-manifest' && needsMigration(options)) {
     await options.require(CERTIFICATES_SINCE);
   }
+  // Also only if possible: releases and reads go on during an upgrade.
+  if (needsSecretGuards(operation, options)) await options.require(SECRET_GUARDS_SINCE);
   return await options.require(neededFor(operation, options));
+}
+
+function needsSecretGuards(operation: Operation, { view }: PreparerOptions): boolean {
+  if (view.versions.inUse >= SECRET_GUARDS_SINCE) return false;
+  const { kind } = operation.kind === 'approve' ? operation.action : operation;
+  if (kind === 'read' || kind === 'grant-read') return true;
+  return operation.kind === 'set-manifest' && sharesDeployedSecret(view);
 }
 
 function neededFor(operation: Operation, { parseManifest, view }: PreparerOptions): number {

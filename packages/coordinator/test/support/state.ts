@@ -88,7 +88,7 @@ export class LeaderState {
       previousTransition,
       manifestDigest: digest,
     });
-    const approvals = [this.#approve(content)];
+    const approvals = [this.approve(content)];
     return await this.run({
       kind: 'set-manifest',
       requestKey: this.newKey(),
@@ -129,7 +129,7 @@ export class LeaderState {
     const { clusterId: id, epoch: era, head: previousTransition, rotations } = this.machine;
     const number = rotations.records.length;
     const content = rotationBytes({ clusterId: id, epoch: era, previousTransition, number, step });
-    const approvals = [this.#approve(content)];
+    const approvals = [this.approve(content)];
     const requestKey = this.newKey();
     const operation = { kind: 'rotate', requestKey, previousTransition, number, step } as const;
     const prepared = await this.#prepare({ ...operation, approvals });
@@ -171,7 +171,8 @@ export class LeaderState {
     return await prepareOperation(operation, options);
   }
 
-  #approve(content: Uint8Array): Approval {
+  /** The owner's signature. */
+  approve(content: Uint8Array): Approval {
     const { publicKey, privateKey } = this.#owner;
     const ownerFingerprint = spkiFingerprint(spkiOf(publicKey));
     return { ownerFingerprint, signature: signP256(privateKey, content) };
