@@ -103,7 +103,7 @@ async function offerCurrent(
 
 function unknownManifest(latestTransition: string): CliError {
   const message =
-    'this machine has not seen the recovered manifest, and the Coordinators or the backup are too ' +
+    'this machine has not seen the recovered manifest, and the replicas or the backup are too ' +
     'old to show it, so nothing was signed; omit --owner-key, use the machine that made the last ' +
     'change, or give up all changes since the file with --previous';
   return new CliError('CLI_TRANSITION_STALE', message, { fields: { latestTransition } });

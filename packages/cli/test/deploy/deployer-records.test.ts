@@ -297,7 +297,7 @@ it('mentions a share only for a key that has one', async () => {
   ]);
 });
 
-it('continues after a restore has lost the current record, and keeps the others (I14)', async () => {
+it('continues without a lost current record, and keeps the others (I14)', async () => {
   const { reader, manifest: active } = await after(owners);
   const lost = documentDigest(utf8('lost'), nodeCrypto);
   const list = { current: lost, revisions: [lost, owners] };
