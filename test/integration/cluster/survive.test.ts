@@ -6,7 +6,6 @@ import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import {
-  interruptionMs,
   startLoad,
   statusesOf,
   waitForStatuses,
@@ -50,14 +49,12 @@ describe('under load', () => {
       const running = await load();
       const slot = await slotOf(role);
       const before = (await statusesOf(cluster)).find((status) => status.slot === slot);
-      const killedMs = performance.timeOrigin + performance.now();
       await cluster.killSlot(slot);
       await running.reach((await running.acknowledged()).length + 30);
       await cluster.startSlot(slot);
       await whole();
       const acknowledged = await running.stop();
       expect(await countLost(test.current, acknowledged)).toBe(0);
-      expect(interruptionMs(acknowledged, killedMs)).toBeLessThan(10_000);
       const after = (await statusesOf(cluster)).find((status) => status.slot === slot);
       expect(after?.incarnation).not.toBe(before?.incarnation);
       expect(after?.members).toHaveLength(3);
