@@ -3,7 +3,8 @@
 
 # command:package. Installed system-wide.
 debian=(git:git npm:npm openssl:openssl ip:iproute2 nft:nftables swtpm:swtpm xz:xz-utils
-  softhsm2-util:softhsm2 pkcs11-tool:opensc gcc:gcc chromium:chromium jq:jq curl:curl)
+  softhsm2-util:softhsm2 pkcs11-tool:opensc gcc:gcc chromium:chromium jq:jq curl:curl
+  systemd-analyze:systemd)
 # Unpacked into $tools, because installing these packages would start their servers.
 unpacked=(promtool:prometheus docker-registry:docker-registry etcd:etcd-server etcdctl:etcd-client)
 # From conda-forge into $tools, because Debian lacks them or needs many dependencies for them.

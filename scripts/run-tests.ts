@@ -82,7 +82,9 @@ function main([name, ...argv]: readonly string[]): number {
   for (const failure of failures) console.log(`FAILED ${failure}`);
   if (passed + failed === 0) console.log('no test ran');
   console.log(`${passed} passed, ${failed} failed`);
-  return passed > 0 && failed === 0 ? 0 : 1;
+  // `npm run release` judges the skips itself, and may select a file that has nothing else.
+  const hasResult = passed > 0 || process.env['WITAN_TEST_RESULTS'] !== undefined;
+  return hasResult && failed === 0 ? 0 : 1;
 }
 
 process.exitCode = main(process.argv.slice(2));

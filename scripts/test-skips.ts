@@ -10,6 +10,7 @@ export interface Skip {
 }
 
 const UNPUBLISHED = /^test data (\S+) is not published$/;
+const HARDWARE = ['this is not a confidential VM', 'this machine has a TEE'];
 const LONG_TEST = /WITAN_LONG_TESTS|^run npm run test:/;
 
 /** Reasons that differ only in a name, and the text that introduces all those names. */
@@ -55,7 +56,7 @@ export function judgeSkips(
     (reason) => wantsLongTests || !LONG_TEST.test(reason),
   );
   const blocking = reasons.filter(
-    (reason) => !UNPUBLISHED.test(reason) && reason !== 'this is not a confidential VM',
+    (reason) => !UNPUBLISHED.test(reason) && !HARDWARE.includes(reason),
   );
   if (blocking.length > 0) return { result: 'skipped', detail: blocking.join('; ') };
   const detail = reasons.length === 0 ? '' : `skipped some tests: ${reasons.join('; ')}`;

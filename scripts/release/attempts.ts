@@ -91,3 +91,11 @@ export function openFindings(
     suites.find((one) => one.name === suite)?.scenarios.some((one) => one.name === name),
   );
 }
+
+/** Whether the scenario has failed with fixed seeds and not passed since, whatever its inputs. */
+export function isUnresolved(attempts: readonly Attempt[], suite: string, name: string): boolean {
+  const last = attempts
+    .filter((one) => one.suite === suite && one.name === name && one.seed === undefined)
+    .findLast(({ result }) => result === 'passed' || result === 'failed');
+  return last?.result === 'failed';
+}

@@ -2,13 +2,13 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseCommandLine } from '../../test/support/command-line.ts';
-import { findStatus, openFindings, readAttempts, type Status } from './attempts.ts';
+import { findStatus, isUnresolved, openFindings, readAttempts, type Status } from './attempts.ts';
 import { OPTIONS, OPTIONS_USAGE, readCommit, runCommand } from './command.ts';
 import { Snapshot } from './inputs.ts';
 import type { Run } from './run.ts';
 import { runRelease } from './schedule.ts';
 import { countStates, describeSoak, describeSuite } from './status.ts';
-import { select, type Suite } from './suite.ts';
+import { filterScenarios, select, type Suite } from './suite.ts';
 import { listSuites } from './suites.ts';
 
 const USAGE = `Usage: npm run release -- [options]
@@ -32,19 +32,20 @@ function report({ root, directory, print }: Run): number {
   const suites = listSuites(values, { root, directory, commit });
   const statuses = (suite: Suite): readonly Status[] =>
     suite.scenarios.map((scenario) => findStatus(tree, attempts, suite, scenario));
+  // A scenario of the soak tier need not run. Once it has failed, it must pass.
+  const tier = filterScenarios(
+    suites,
+    ({ name, tiers }, suite) =>
+      tiers.includes('release') || isUnresolved(attempts, suite.name, name),
+  );
   const isWholeTier = values.only === undefined;
   print(`Results in ${directory}:`);
-  for (const suite of select(suites, 'release', values.only)) {
+  for (const suite of isWholeTier ? tier : select(suites, 'release', values.only)) {
     print(describeSuite(suite.name, statuses(suite), isWholeTier ? 3 : Infinity).join('\n'));
   }
   const findings = openFindings(suites, attempts).length;
   if (isWholeTier || findings > 0) print(describeSoak(suites, attempts).join('\n'));
-  // A scenario of the soak tier need not run, but it must not have failed.
-  const required = suites.flatMap((suite) =>
-    statuses(suite).filter(
-      ({ state }, index) => state === 'failed' || suite.scenarios[index]?.tiers.includes('release'),
-    ),
-  );
+  const required = tier.flatMap(statuses);
   const isReady = findings === 0 && required.every(({ state }) => state === 'passed');
   if (!values.status && !commit.endsWith('-dirty')) {
     const results = { commit, attempts: required.flatMap((status) => status.attempts) };

@@ -4,6 +4,7 @@ import { delimiter, join } from 'node:path';
 import { DRILLS } from '../../chaos/suite/src/play-drill.ts';
 import type { RunReport } from '../../chaos/suite/src/report/run-report.ts';
 import { PLAYABLE } from '../../chaos/suite/src/suite.ts';
+import { missingFor as missingForHelm } from '../../test/helm/programs.ts';
 import { SCENARIOS as KATA } from '../../test/kata/scenarios/index.ts';
 import { STEPS } from '../../test/kubernetes/steps.ts';
 import { SCENARIOS as MESH } from '../../test/mesh/scenarios/index.ts';
@@ -45,7 +46,7 @@ const TEST_RUNNER = [
   'scripts/run-tests.ts',
   ...['suites', 'counts-reporter', 'skips'].map((name) => `scripts/test-${name}.ts`),
 ];
-const TEST_SETUP = ['scripts/test-seed.ts', 'scripts/test-bundles.ts'];
+const TEST_SETUP = ['scripts/test-seed.ts', 'scripts/test-bundles.ts', 'scripts/test-cleanup.ts'];
 const TOOLS = 'etcd helm helm3 helmfile kube-apiserver kubectl opa openssl vault'.split(' ');
 
 const npm = (script: string, ...args: readonly string[]): readonly string[] =>
@@ -109,7 +110,11 @@ function vitestSuites(root: string, seed: number): readonly Suite[] {
   });
   return [
     suite('unit', RELEASE, unit),
-    suite('e2e', RELEASE, e2e),
+    suite(
+      'e2e',
+      RELEASE,
+      e2e.filter((file) => !azure.includes(file)),
+    ),
     suite('properties', SOAK, containing("from 'fast-check'")),
     suite('long', SOAK, containing("process.env['WITAN_LONG_TESTS']")),
     suite('clients', SOAK, filesOf(SUITES.clients)),
@@ -131,7 +136,7 @@ function toolSuites(root: string, soakSeed: number | undefined): readonly Suite[
   const fuzz = npm('fuzz', `--seed=${seed}`, `--runs=${runs}`);
   return [
     whole('fuzz', fuzz, { tiers: BOTH, inputs: from('test/fuzz/fuzz-main.ts') }),
-    tool('sim-play', BOTH, `sim play --from=${seed}`),
+    tool('sim-play', BOTH, `sim play --from=${seed} --seeds=${seeds}`),
     tool('sim-custody', BOTH, `sim custody --from=${seed} --seeds=${seeds}`),
     tool('sim-operators', BOTH, `sim operators --from=${seed} --seeds=${seeds}`),
     tool('sim-lifetime', SOAK, 'sim lifetime'),
@@ -146,6 +151,8 @@ function toolSuites(root: string, soakSeed: number | undefined): readonly Suite[
 
 function helmSuite(seed: number): Suite {
   const inputs = from('test/helm/helm-main.ts');
+  const absent = missingForHelm(3, 4).join(', ');
+  const missing = absent === '' ? undefined : `this machine lacks ${absent}`;
   return {
     name: 'helm',
     environment: installedTools(),
@@ -154,8 +161,8 @@ function helmSuite(seed: number): Suite {
         ? npm('test:helm', `--seed=${seed}`, '--seeds=4')
         : npm('test:helm', `--seed=${name}`, '--seeds=1'),
     scenarios: [
-      ...RELEASE_HELM_SEEDS.map((name) => ({ name, tiers: RELEASE, inputs })),
-      { name: 'random', tiers: SOAK, inputs },
+      ...RELEASE_HELM_SEEDS.map((name) => ({ name, tiers: RELEASE, inputs, missing })),
+      { name: 'random', tiers: SOAK, inputs, missing },
     ],
   };
 }
@@ -177,7 +184,9 @@ function kataSuite(mode: string): Suite {
     name: `kata-${mode}`,
     scenarios,
     command: (names) => npm('test:kata', '--no-build', `--only=${names.join()}`),
-    environment: kata && fingerprint(globSync(join(kata, '**/bin/*')).toSorted()),
+    environment:
+      kata &&
+      fingerprint(globSync(join(kata, '**/{bin,libexec,system,kata-containers}/*')).toSorted()),
     reports: true,
     waits: true,
     images: 'needs',

@@ -117,8 +117,10 @@ async function playAll(runs: readonly Run[], options: Options): Promise<number> 
     await Promise.all([servers.stop(), installation?.cluster.shutdown()]);
     rmSync(directory, { recursive: true, force: true });
   };
+  // A signal to the process group arrives twice, because the parent passes it on.
+  let exit: Promise<void> | undefined;
   for (const signal of ['SIGINT', 'SIGTERM']) {
-    process.once(signal, () => void stop().finally(() => process.exit(1)));
+    process.on(signal, () => void (exit ??= stop().finally(() => process.exit(1))));
   }
   try {
     const build = options.witan ? buildAt(options.witan) : await buildCheckout(directory);

@@ -17,6 +17,7 @@ import { playSteps } from './play.ts';
 import { first, loadImages, STEPS, type Settings } from './steps.ts';
 import { FAULTS } from './doctor/faults.ts';
 import { KubernetesFixture } from './fixture.ts';
+import { interruptible } from './interruption.ts';
 import { describeSeen, type LoadResult } from './load.ts';
 
 const USAGE = `Usage: npm run test:kubernetes -- [options]
@@ -81,7 +82,8 @@ async function play({ namespace, keep }: Values, settings: Settings): Promise<nu
     await loadImages(settings, first.archive);
     await cluster.create();
     try {
-      return await step.run(fixture, settings);
+      const test = (): Promise<string | undefined> => step.run(fixture, settings);
+      return await (keep ? test() : interruptible(cluster, test));
     } finally {
       seen.push(...fixture.seen);
       if (!keep) await cluster.remove(name === settings.only.at(-1));

@@ -2,7 +2,7 @@
  * `npm run test:pod-start`: checks and times the start of confidential pods on the cluster in
  * KUBECONFIG. It needs Kubernetes 1.29 or later, and the images of `npm run images` on every node.
  *
- *   npm run test:pod-start -- [--rounds N]
+ *   npm run test:pod-start -- [--rounds N] [--load-images COMMAND]
  *
  * With `--rounds 0`, it runs only the checks.
  */
@@ -13,7 +13,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { toYaml } from '@witan/kubernetes';
-import { Kubernetes, Owner, until } from '@witan/suite';
+import { Kubernetes, Owner, runTemplate, until } from '@witan/suite';
+import { interruptible } from './interruption.ts';
 
 const IMAGE = 'localhost/witan/cli:0.5.0';
 const NODE = '/usr/local/bin/node';
@@ -162,19 +163,25 @@ async function measure(cluster: Kubernetes, rounds: number): Promise<void> {
   if (verdict !== 'met') process.exitCode = 1;
 }
 
-const { values } = parseArgs({ options: { rounds: { type: 'string', default: '9' } } });
+const { values } = parseArgs({
+  options: { rounds: { type: 'string', default: '9' }, 'load-images': { type: 'string' } },
+});
 const cluster = new Kubernetes('witan-pod-start');
 const directory = mkdtempSync(join(tmpdir(), 'witan-pod-start-'));
 const owner = new Owner(cluster, directory, join(import.meta.dirname, '../../dist'));
+const load = values['load-images'];
+if (load !== undefined) await runTemplate(load, join(owner.dist, 'witan-images.tar'));
 await cluster.create();
 try {
-  const place = ['--namespace', cluster.namespace, '--kubernetes', await Kubernetes.version()];
-  await cluster.apply(await owner.witan(['install', '--simulated', '--replicas', '1', ...place]));
-  const yaml = OBJECTS.map((object) => toYaml(object)).join('---\n');
-  await owner.witan(['deploy', '-f', owner.write('app.yaml', yaml), ...place]);
-  await checkJobs(cluster);
-  await checkSecondApply(owner);
-  if (values.rounds !== '0') await measure(cluster, Number(values.rounds));
+  await interruptible(cluster, async () => {
+    const place = ['--namespace', cluster.namespace, '--kubernetes', await Kubernetes.version()];
+    await cluster.apply(await owner.witan(['install', '--simulated', '--replicas', '1', ...place]));
+    const yaml = OBJECTS.map((object) => toYaml(object)).join('---\n');
+    await owner.witan(['deploy', '-f', owner.write('app.yaml', yaml), ...place]);
+    await checkJobs(cluster);
+    await checkSecondApply(owner);
+    if (values.rounds !== '0') await measure(cluster, Number(values.rounds));
+  });
 } catch (error) {
   console.error(await cluster.kubectl('get', 'pods'));
   const logs = ['logs', '-l', 'job-name', '--all-containers', '--prefix', '--ignore-errors'];

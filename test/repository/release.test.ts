@@ -3,7 +3,12 @@ import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { outdatedVersions } from '../../scripts/reference/version.ts';
-import { findStatus, openFindings, readAttempts } from '../../scripts/release/attempts.ts';
+import {
+  findStatus,
+  isUnresolved,
+  openFindings,
+  readAttempts,
+} from '../../scripts/release/attempts.ts';
 import { Snapshot } from '../../scripts/release/inputs.ts';
 import type { Run } from '../../scripts/release/run.ts';
 import { runRelease, runSoak } from '../../scripts/release/schedule.ts';
@@ -148,6 +153,16 @@ describe('npm run release', () => {
     await running;
     expect(checkout.has('ended')).toBe(true);
     expect(checkout.states(suite)).toEqual(['passed', 'not run']);
+  });
+
+  it('remembers a failure through a skip with other inputs, until a pass', async () => {
+    const checkout = new Checkout();
+    const seen = [];
+    for (const result of ['failed', 'skipped', 'passed']) {
+      await runRelease(checkout.run(), [shell(`report a ${result}`, { reports: true })]);
+      seen.push(isUnresolved(readAttempts(checkout.directory), 'one', 'a'));
+    }
+    expect(seen).toEqual([true, true, false]);
   });
 
   it('names the choices for an unknown suite or scenario', () => {

@@ -13,7 +13,7 @@ if (reason !== undefined) process.stderr.write(`No network namespaces: ${reason}
 
 const stop = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  process.once(signal, () => {
+  process.on(signal, () => {
     stop.abort();
   });
 }

@@ -86,9 +86,7 @@ async function main(): Promise<number> {
     return 2;
   }
   const stop = new AbortController();
-  process.once('SIGINT', () => {
-    stop.abort();
-  });
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stop.abort());
   const reports: DrillReport[] = [];
   const broken: string[] = [];
   for (const name of names) {
