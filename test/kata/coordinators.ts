@@ -1,13 +1,14 @@
 /** Coordinators in native guests, installed as for SEV-SNP hardware or for Azure. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { COORDINATORS, Kubernetes, Owner } from '@witan/suite';
 import { simulatedAzureValues } from '@witan/tee-sim';
 import { clusterOf, WAIT_MS } from './cluster.ts';
 import { DIST, REGISTRY_URL } from './registry.ts';
-import { atMostOnce, step, type Rig } from './rig.ts';
+import { step, type Rig } from './rig.ts';
 
 /** The reference values, in the owner's directory. */
 export const VALUES = 'witan-reference-values.json';
@@ -42,11 +43,9 @@ export async function installCoordinators(
   const { registry } = await clusterOf(rig);
   process.env['WITAN_IMAGE_MIRROR'] = `registry.example.com=${REGISTRY_URL}`;
   process.env['WITAN_IMAGE_CACHE'] = process.env['WITAN_IMAGE_PROXY'] = 'none';
-  const owner = new Owner(
-    new Kubernetes(namespace),
-    join(rig.directory, 'owners', namespace),
-    DIST,
-  );
+  // An earlier installation in this namespace has other keys and pins.
+  const directory = mkdtempSync(join(rig.directory, `owner-${namespace}-`));
+  const owner = new Owner(new Kubernetes(namespace), directory, DIST);
   const { cluster } = owner;
   await step(`started ${replicas} Coordinator${replicas === 1 ? '' : 's'}`, async () => {
     const { coordinatorValues: coordinators, workloadValues: workload } = registry.hardware;
@@ -76,8 +75,3 @@ export async function installCoordinators(
   });
   return owner;
 }
-
-/** Installs the shop's Coordinators when the first scenario needs them, and returns their owner. */
-export const ownerOf: (rig: Rig) => Promise<Owner> = atMostOnce((rig) =>
-  installCoordinators(rig, 'shop', 3),
-);

@@ -44,7 +44,6 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'vm-check-volume': checkVolumeScenario,
   'vm-helm': helmScenario,
   'real-pulls': pullsScenario,
-  // Late, because the node then lists images without their layers.
   'real-private-images': privateImagesScenario,
   'real-shop': realShopScenario,
   // Last, because it covers the node's /dev.

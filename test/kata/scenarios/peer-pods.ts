@@ -132,7 +132,6 @@ spec:
 export async function peerPodsScenario(rig: Rig): Promise<string | undefined> {
   if (!existsSync(forwarderOf(rig))) return `${forwarderOf(rig)} is missing`;
   const { hypervisor } = await clusterOf(rig);
-  hypervisor.interceptor = () => undefined;
   const earlier = hypervisor.guests.length;
   const owner = await installCoordinators(rig, NAMESPACE, 3, 'az-snp');
   await step('deployed two peer pods and a pod on bare metal', () => deploy(rig, owner));

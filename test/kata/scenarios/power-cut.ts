@@ -96,29 +96,25 @@ export async function powerCutScenario(rig: Rig): Promise<string | undefined> {
   isolateDevices();
   const replies: Reply[] = [];
   hypervisor.interceptor = (pod) => host(rig, hypervisor, pod, replies);
-  try {
-    const owner = await installCoordinators(rig, 'power-cut', REPLICAS.length, 'snp', [
-      '--auto-unseal',
-      '--allow-host-readable-login',
-    ]);
-    await deployShopFor(rig, owner, NATIVE_CLASS);
-    owner.write('root.pem', await owner.ask(['root-ca']));
-    const before = await step('an order crossed the mesh', () => order(owner));
-    for (const pod of REPLICAS) await logMatching(owner, pod, 'coordinator', /"seed wrapped"/);
-    const { epoch } = await leaderOf(owner);
-    const pods = await step('every guest lost power', () => cutPower(rig, hypervisor, owner));
-    await step('the shop took an order again, with the same CA and secrets', async () => {
-      assert.equal(await order(owner), before);
-    });
-    await owner.cluster.ready(COORDINATORS, REPLICAS.length, WAIT_MS);
-    assert.ok((await leaderOf(owner)).epoch > epoch, 'the cluster has recovered from its disks');
-    for (const pod of pods) {
-      const requests = readFileSync(shared(hypervisor.guestOf(pod).guest, 'requests'), 'utf8');
-      assert.match(requests, REPLICAS.includes(pod) ? /^020000000000000029/ : /^$/, pod);
-    }
-    assert.ok(replies.length > 0 && replies.every(isRefusal), 'the policies refuse other mounts');
-    return undefined;
-  } finally {
-    hypervisor.interceptor = () => undefined;
+  const owner = await installCoordinators(rig, 'power-cut', REPLICAS.length, 'snp', [
+    '--auto-unseal',
+    '--allow-host-readable-login',
+  ]);
+  await deployShopFor(rig, owner, NATIVE_CLASS);
+  owner.write('root.pem', await owner.ask(['root-ca']));
+  const before = await step('an order crossed the mesh', () => order(owner));
+  for (const pod of REPLICAS) await logMatching(owner, pod, 'coordinator', /"seed wrapped"/);
+  const { epoch } = await leaderOf(owner);
+  const pods = await step('every guest lost power', () => cutPower(rig, hypervisor, owner));
+  await step('the shop took an order again, with the same CA and secrets', async () => {
+    assert.equal(await order(owner), before);
+  });
+  await owner.cluster.ready(COORDINATORS, REPLICAS.length, WAIT_MS);
+  assert.ok((await leaderOf(owner)).epoch > epoch, 'the cluster has recovered from its disks');
+  for (const pod of pods) {
+    const requests = readFileSync(shared(hypervisor.guestOf(pod).guest, 'requests'), 'utf8');
+    assert.match(requests, REPLICAS.includes(pod) ? /^020000000000000029/ : /^$/, pod);
   }
+  assert.ok(replies.length > 0 && replies.every(isRefusal), 'the policies refuse other mounts');
+  return undefined;
 }

@@ -223,42 +223,38 @@ export async function secretUsesScenario(rig: Rig): Promise<void> {
   const { hypervisor } = await clusterOf(rig);
   const replies = new Map<string, Reply>();
   hypervisor.interceptor = (name) => (name === 'every-use' ? changeVariable(replies) : changeFile);
-  try {
-    await step('generated the pods, and imported the held values', () => deploy(rig, owner));
-    await step('a process, its probe and its hook got every value', () =>
-      checkEveryUse(owner, 'every-use'),
-    );
-    await step('the policy refused another value for a placeholder', async () => {
-      for (const method of ['CreateContainer', 'ExecProcess']) {
-        const reply = await until(method, WAIT_MS, () => Promise.resolve(replies.get(method)));
-        assert.ok(isRefusal(reply), `${method} was not refused: ${reply.message}`);
-      }
-    });
-    await step('a changed file and a changed variable stopped their pods', async () => {
-      await logMatching(owner, 'changed-file', 'app', /untrusted or unreadable \/etc\/app\.conf/);
-      await logMatching(owner, 'changed-variable', 'witan-initializer', /CONTENT_DIFFERS/);
-    });
-    await step(
-      'a pod that allows root got the measured file instead of the changed one',
-      async () => {
-        const [main] = await seenIn(owner, 'bound-file');
-        assert.equal(main?.['/etc/app.conf'], sha256(CONFIGURATION));
-      },
-    );
-    await step('control: both changes reached a pod with witan.dev/changing', async () => {
-      const [main] = await seenIn(owner, 'unprotected');
-      const found = [main?.['/etc/app.conf'], main?.['PLAIN']];
-      assert.deepEqual(found, [HOST_CONFIGURATION, HOST_PLAIN].map(sha256));
-    });
-    await step('a pod in the mesh got every value', () => checkEveryUse(owner, 'meshed'));
-    await step('its token files were there at its start, and were replaced', () =>
-      checkTokenFiles(owner),
-    );
-    await step("the host's placeholder did not put the pod's key into a variable", async () => {
-      const log = await logMatching(owner, 'forged', 'app', /seen \[|invalid placeholder/);
-      assert.doesNotMatch(log, /seen/);
-    });
-  } finally {
-    hypervisor.interceptor = () => undefined;
-  }
+  await step('generated the pods, and imported the held values', () => deploy(rig, owner));
+  await step('a process, its probe and its hook got every value', () =>
+    checkEveryUse(owner, 'every-use'),
+  );
+  await step('the policy refused another value for a placeholder', async () => {
+    for (const method of ['CreateContainer', 'ExecProcess']) {
+      const reply = await until(method, WAIT_MS, () => Promise.resolve(replies.get(method)));
+      assert.ok(isRefusal(reply), `${method} was not refused: ${reply.message}`);
+    }
+  });
+  await step('a changed file and a changed variable stopped their pods', async () => {
+    await logMatching(owner, 'changed-file', 'app', /untrusted or unreadable \/etc\/app\.conf/);
+    await logMatching(owner, 'changed-variable', 'witan-initializer', /CONTENT_DIFFERS/);
+  });
+  await step(
+    'a pod that allows root got the measured file instead of the changed one',
+    async () => {
+      const [main] = await seenIn(owner, 'bound-file');
+      assert.equal(main?.['/etc/app.conf'], sha256(CONFIGURATION));
+    },
+  );
+  await step('control: both changes reached a pod with witan.dev/changing', async () => {
+    const [main] = await seenIn(owner, 'unprotected');
+    const found = [main?.['/etc/app.conf'], main?.['PLAIN']];
+    assert.deepEqual(found, [HOST_CONFIGURATION, HOST_PLAIN].map(sha256));
+  });
+  await step('a pod in the mesh got every value', () => checkEveryUse(owner, 'meshed'));
+  await step('its token files were there at its start, and were replaced', () =>
+    checkTokenFiles(owner),
+  );
+  await step("the host's placeholder did not put the pod's key into a variable", async () => {
+    const log = await logMatching(owner, 'forged', 'app', /seen \[|invalid placeholder/);
+    assert.doesNotMatch(log, /seen/);
+  });
 }

@@ -10,11 +10,11 @@ import { text } from 'node:stream/consumers';
 import { describeError } from '@witan/core';
 import { COORDINATORS, until, type Owner } from '@witan/suite';
 import { clusterOf, NATIVE_CLASS, WAIT_MS } from '../cluster.ts';
-import { ownerOf } from '../coordinators.ts';
+import { installCoordinators } from '../coordinators.ts';
 import type { PodGuest } from '../hypervisor.ts';
 import { recordPod } from '../record-pod.ts';
 import type { Registry } from '../registry.ts';
-import { atMostOnce, REPOSITORY, step, type Rig } from '../rig.ts';
+import { REPOSITORY, step, type Rig } from '../rig.ts';
 
 const filesOf = ({ cluster }: Owner): readonly string[] => [
   '--file=shop.yaml',
@@ -83,10 +83,15 @@ export async function deployShopFor(rig: Rig, owner: Owner, runtimeClass: string
   return owner;
 }
 
-/** Deploys the shop when the first scenario needs it. */
-export const deployShop: (rig: Rig) => Promise<Owner> = atMostOnce(async (rig) =>
-  deployShopFor(rig, await ownerOf(rig), NATIVE_CLASS),
-);
+/** The owner of the last shop that `deployShop` has deployed. */
+let shopOwner: Owner | undefined;
+
+/** Deploys the shop and its Coordinators, unless they still run. */
+export async function deployShop(rig: Rig): Promise<Owner> {
+  if (shopOwner === undefined || (await shopOwner.cluster.pods(COORDINATORS)).length === 0)
+    shopOwner = await deployShopFor(rig, await installCoordinators(rig, 'shop', 3), NATIVE_CLASS);
+  return shopOwner;
+}
 
 /** Waits until a container's log matches, and returns the log. */
 export async function logMatching(
