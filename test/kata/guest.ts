@@ -26,6 +26,8 @@ export interface GuestOptions {
   readonly directories?: readonly string[];
   /** Files of the guest to delete before it starts. */
   readonly removed?: readonly string[];
+  /** Keeps the agent's short timeout, which is how it notices that a component has exited. */
+  readonly shouldEnd?: boolean;
   /** Path of a network namespace. Default: a new one. */
   readonly network?: string;
   /** Runs the real guest components, with the room for images that such a machine has. */
@@ -99,7 +101,7 @@ export async function startGuest(rig: Rig, options: GuestOptions): Promise<Guest
   const directory = join(rig.directory, 'guests', options.name);
   const words = [...KATA_PARAMETERS, ...(options.parameters ?? closedGuest())];
   // The default of six seconds is too short for a busy machine.
-  if (options.real) words.push('agent.launch_process_timeout=120');
+  if (options.shouldEnd !== true) words.push('agent.launch_process_timeout=120');
   writeLaunch(directory, options, words);
   const top = options.real ? [componentsLayer(rig)] : [];
   const layers = [...top, nativeLayer(rig), guestLayer(rig), join(rig.cache, 'root')].join(':');

@@ -60,8 +60,10 @@ export async function closedGuestScenario(rig: Rig): Promise<void> {
   await Promise.all(
     CASES.map(([what, options, closed, open], index) =>
       step(`${what}: the guest ${closed}; without the parameters it ${open}`, async () => {
-        const control = { ...options, name: `open-${index}`, parameters: [] };
-        assert.equal(await outcomeOf(rig, { ...options, name: `closed-${index}` }), closed, what);
+        const guest = { ...options, name: `closed-${index}`, shouldEnd: closed === 'ends' };
+        const name = `open-${index}`;
+        const control = { ...options, name, parameters: [], shouldEnd: open === 'ends' };
+        assert.equal(await outcomeOf(rig, guest), closed, what);
         assert.equal(await outcomeOf(rig, control), open, `${what}, without the parameters`);
       }),
     ),
