@@ -44,6 +44,7 @@ import { loosenedBy, refuseDowngrades, weakerGuests } from '../../protections/do
 import { retiresProcessorKey } from '../../protections/retired.ts';
 import { readReferenceValues } from '../../reference-values/reference-values-file.ts';
 import { fetchValues, publishValues } from '../../workspace/published.ts';
+import { withStoredInitdata } from '../../workspace/stored.ts';
 import { clusterOptionsIn, openWorkspace, type Workspace } from '../../workspace/workspace.ts';
 import { requireHealthy, slotsDown, workloadsAtRisk } from './checks.ts';
 import { joiningProblems } from '../../checks/joining.ts';
@@ -114,7 +115,8 @@ export async function upgrade(
   const owners = new Owners(context, options);
   const state = await owners.withCluster((own) => Promise.resolve(own));
   const { manifest } = state.deployment;
-  const directories = [...(options.initdata ?? []), ...(await deployedIn(workspace))];
+  const { initdata = [] } = await withStoredInitdata(context, options);
+  const directories = [...initdata, ...(await deployedIn(workspace))];
   const local = await readDocuments({ manifest: options.referenceValues, initdata: directories });
   const before = { values, installed, documents: local, live, manifest, members: state.members };
   const target = await chooseTarget(context, options, simulatedTee, before);
