@@ -3,11 +3,12 @@ import { RaftEngine } from '@witan/replica';
 import { messageSink, RecordingDisk, seededRandom, VirtualScheduler } from '@witan/testkit';
 import { expect, it } from 'vitest';
 import { rankAfter } from '../src/engine/leader-watch.ts';
+import { startEngines } from './engines.ts';
 
 const RUNS = 100;
 const random = seededRandom(1);
 const randomInt = (bound: number): number => Buffer.from(random.bytes(2)).readUInt16BE() % bound;
-const leads = (engine: RaftEngine<undefined>): boolean => engine.status().role === 'leader';
+const leads = (engine: Pick<RaftEngine, 'status'>): boolean => engine.status().role === 'leader';
 
 /**
  * A group that node 1 leads in term 2.
@@ -141,6 +142,28 @@ it('keeps a leader that stalls for 400 ms, between two heartbeats', async () => 
     await scheduler.run(400);
     expect(others.map((engine) => engine.status().leaderId)).toEqual([1, 1]);
   }
+});
+
+it('waits longer in each term for votes that a slow disk delays', async () => {
+  const scheduler = new VirtualScheduler();
+  class SlowDisk extends RecordingDisk {
+    override async append(records: readonly Uint8Array[]): Promise<void> {
+      await new Promise<void>((resolve) => scheduler.after(260, resolve));
+      await super.append(records);
+    }
+  }
+  const cut = new Set<number>();
+  const partOf = () => ({ scheduler, durable: new SlowDisk() });
+  const [first, ...others] = startEngines([1, 2, 3], partOf, { tuning: {}, cut }).values();
+  await scheduler.run(100);
+  // Nothing is written until a command opens the journal.
+  const written = first?.propose(new Uint8Array(1), { opensJournal: true, timeoutMs: 1_900 });
+  await Promise.all([written, scheduler.run(1_900)]);
+  expect(first?.status()).toMatchObject({ role: 'leader', term: 2 });
+  cut.add(1);
+  for (const engine of others) engine.reportUnreachable(1, 'refused');
+  expect(await scheduler.run(20_000, () => others.some(leads))).toBe(true);
+  expect(others.find(leads)?.status().term).toBeLessThanOrEqual(5);
 });
 
 it('orders successors in a ring that starts after the leader', () => {

@@ -20,6 +20,8 @@ export class Network {
   /** Slots whose messages wait until then. */
   readonly cloggedUntilMs: Map<number, number> = new Map();
   noise: Noise;
+  /** Distance between any two processes: each message takes half of this longer. */
+  roundTripMs = 0;
   #disturbedUntilMs = 0;
   readonly #random: SimRandom;
   readonly #timeline: Timeline;
@@ -66,7 +68,7 @@ export class Network {
       this.cloggedUntilMs.get(to.slot) ?? 0,
       from.thread.freeAtMs,
     );
-    const delayMs = 0.5 + this.#random.exponential(this.noise.delayMs);
+    const delayMs = 0.5 + this.roundTripMs / 2 + this.#random.exponential(this.noise.delayMs);
     this.#timeline.at(leavesMs + delayMs, () => {
       to.enter(arrive);
     });

@@ -69,6 +69,10 @@ export class LeaderWatch {
   #cancel: (() => void) | undefined;
   #suspect = 0;
   #restartsLeft = 0;
+  /** When the current series of PreVotes began. */
+  #askedAtMs = 0;
+  /** The last wait for votes since the leader was lost, or 0. */
+  #voteWaitMs = 0;
 
   constructor(options: LeaderWatchOptions) {
     this.#options = options;
@@ -103,6 +107,7 @@ export class LeaderWatch {
   #askInTurn(): void {
     const { status, rank, silenceMs, onGone } = this.#options;
     const { term } = status();
+    this.#voteWaitMs = 0;
     onGone();
     this.#after(rank(this.#suspect) * WAIT * silenceMs, () => {
       const now = status();
@@ -118,7 +123,9 @@ export class LeaderWatch {
    * election timeouts.
    */
   #ask(times: number): void {
-    const { silenceMs, campaign } = this.#options;
+    const { scheduler, status, silenceMs, campaign } = this.#options;
+    const isRepeated = times < PRE_VOTES_MAX && status().role === 'StatePreCandidate';
+    if (!isRepeated) this.#askedAtMs = scheduler.monotonicMs();
     campaign();
     this.#lookAgain(times - 1, silenceMs / 4, 'StatePreCandidate');
   }
@@ -130,10 +137,21 @@ export class LeaderWatch {
     this.#after(waitMs + this.#options.randomInt(Math.ceil(waitMs)), () => {
       const { role } = this.#options.status();
       if (role === stuckAs) this.#ask(times);
-      // Votes take longer because they are synced to disk. The vote may also be split.
-      else if (role === 'StateCandidate') this.#lookAgain(times, this.#options.silenceMs, role);
+      else if (role === 'StateCandidate') this.#awaitVotes(times);
       else this.#restart();
     });
+  }
+
+  /**
+   * A split vote needs another term, but that discards the votes in flight. They take a round trip,
+   * as the PreVote did, and a disk sync. The wait doubles in case the disk is slow. Raft's own
+   * election timeout remains the upper limit.
+   */
+  #awaitVotes(times: number): void {
+    const { scheduler, silenceMs } = this.#options;
+    const preVoteMs = scheduler.monotonicMs() - this.#askedAtMs;
+    this.#voteWaitMs = Math.max(silenceMs, 2 * preVoteMs, 2 * this.#voteWaitMs);
+    this.#lookAgain(times, this.#voteWaitMs, 'StateCandidate');
   }
 
   #after(waitMs: number, then: () => void): void {
