@@ -108,7 +108,7 @@ function transfer(
 }
 
 describe('a snapshot', () => {
-  it.each([0, 1, CHUNK_BYTES, CHUNK_BYTES + 1, 9 * CHUNK_BYTES - 1])(
+  it.each([0, 1, CHUNK_BYTES, CHUNK_BYTES + 1, 2 * WINDOW_BYTES + CHUNK_BYTES - 1])(
     'of %i bytes arrives as it was sent, within the window',
     async (byteLength) => {
       const to = receiver();

@@ -64,6 +64,12 @@ export interface ClientLimits extends ConnectionLimits {
 /** Maximum size of a peer's certificate. The TLS library parses it before this check. */
 export const CERTIFICATE_BYTES_MAX: number = 8 * 1024;
 
+/**
+ * Bytes that a replica may have in flight on one stream. A heartbeat can queue behind them, for
+ * 84 ms at 100 Mbit/s, so a much larger window would cause elections on slow links.
+ */
+export const REPLICA_WINDOW_BYTES: number = MIB;
+
 const REPLICA_CONNECTION: ConnectionLimits = {
   messageBytesMax: 64 * MIB,
   concurrentCallsMax: 256,

@@ -1,6 +1,6 @@
 /**
  * The parts of grpc-js that this package uses although they are not public. When this fails after
- * an update, read call-meter.ts, credentials.ts, dial.ts and connection.ts against
+ * an update, read call-meter.ts, flow-control.ts, credentials.ts, dial.ts and connection.ts against
  * the new source.
  */
 import { readFileSync } from 'node:fs';

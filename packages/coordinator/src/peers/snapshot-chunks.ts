@@ -10,9 +10,9 @@ export const CHUNK_BYTES: number = 64 * 1024;
 
 /**
  * Maximum unacknowledged bytes in flight. Bounds the delay of heartbeats and other traffic on the
- * same connection.
+ * same connection. Equal to the HTTP/2 window of a replica's stream.
  */
-export const WINDOW_BYTES: number = 4 * CHUNK_BYTES;
+export const WINDOW_BYTES: number = 16 * CHUNK_BYTES;
 
 /** Largest state of a snapshot in bytes. */
 export const SNAPSHOT_BYTES_MAX: number = 512 * 1024 * 1024;

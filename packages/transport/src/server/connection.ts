@@ -12,6 +12,7 @@ import { meterCalls } from './call-meter.ts';
 import type { CloseReason } from '../channel.ts';
 import { TransportError, throwIfBroken } from '../errors.ts';
 import type { ExchangeResult } from '../handshake/exchange.ts';
+import { raiseWindows } from './flow-control.ts';
 import { addService } from './grpc-service.ts';
 import type { ConnectionLimits } from '../limits.ts';
 import type { AttestedServerOptions, ServerConnection } from './server.ts';
@@ -121,10 +122,8 @@ function serverOptions(limits: ConnectionLimits, guard: CallGuard | undefined): 
     'grpc.max_receive_message_length': limits.updateBytesMax ?? limits.messageBytesMax,
     'grpc.max_send_message_length': limits.responseBytesMax ?? limits.messageBytesMax,
     'grpc.max_concurrent_streams': limits.concurrentCallsMax,
+    interceptors: [guard === undefined ? raiseWindows() : meterCalls(() => guard.account, limits)],
   };
-  if (guard !== undefined) {
-    options.interceptors = [meterCalls(() => guard.account, limits)];
-  }
   if (limits.keepaliveIdleMs > 0) {
     options['grpc.keepalive_time_ms'] = limits.keepaliveIdleMs;
     options['grpc.keepalive_timeout_ms'] = limits.keepaliveTimeoutMs;
