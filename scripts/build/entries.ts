@@ -16,7 +16,6 @@ const SIMULATED = {
   'simulated/initializer': 'packages/tee-sim/src/guests/initializer.ts',
   'simulated/collect': 'packages/devcluster/src/guests/collect.ts',
   'simulated/load': 'packages/devcluster/src/guests/load.ts',
-  'simulated/work': 'chaos/suite/src/work/guest.ts',
 } as const;
 
 /** What the command line starts as processes, beside guests. */
@@ -47,7 +46,6 @@ export const PROGRAM_ENTRIES: Readonly<Record<string, string>> = {
   'simulated-initializer': 'simulated/initializer.js',
   'simulated-collect': 'simulated/collect.js',
   'simulated-load': 'simulated/load.js',
-  'simulated-work': 'simulated/work.js',
 };
 
 /** Preloaded into every simulated guest, hence part of each one's files. */

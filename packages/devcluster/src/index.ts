@@ -31,6 +31,7 @@ export {
   waitUntilServing,
   type Acknowledged,
 } from './harness.ts';
+export type { LoadLine, LoadSettings } from './guests/load.ts';
 export { copyInUse } from './copy-in-use.ts';
 export {
   layoutOf,

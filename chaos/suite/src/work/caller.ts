@@ -1,5 +1,5 @@
 /** One client that makes one call at a time, and notes what became of it. */
-import { createClient, type Client, type ClientOptions } from '@witan/client';
+import { ClientError, createClient, type Client, type ClientOptions } from '@witan/client';
 import { hasSlowReports } from '@witan/tee-sim';
 import { clockMs, type ActionName, type Actions, type Answers } from '../operation.ts';
 import type { Operation, Outcome } from '../operation.ts';
@@ -55,7 +55,10 @@ export class Caller {
     const startedMs = clockMs();
     const outcome = await run(this.client).then(
       (answer): Outcome<Answers[Name]> => ({ kind: 'ok', answer }),
-      (error: unknown) => outcomeOf(error, this.#isOpen && !READS.has(name)),
+      (error: unknown) => {
+        if (!(error instanceof ClientError)) throw error;
+        return outcomeOf(error, this.#isOpen && !READS.has(name));
+      },
     );
     const endedMs = clockMs();
     // The parts belong together by their types above, which a union of operations cannot say.

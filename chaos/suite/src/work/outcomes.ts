@@ -1,6 +1,8 @@
 /** What a failed call means for a history: whether it surely had no effect. */
-import { ClientError, type ClientErrorCode } from '@witan/client';
+import type { ClientError, ClientErrorCode } from '@witan/client';
 import type { Outcome } from '../operation.ts';
+
+type Failure = Pick<ClientError, 'code' | 'fields'>;
 
 /** Codes of an answer that says no, or of a replica to which nothing was said. */
 const NOTHING_DONE: ReadonlySet<ClientErrorCode> = new Set<ClientErrorCode>([
@@ -25,18 +27,13 @@ const NOTHING_SENT: ReadonlySet<string> = new Set([
 ]);
 
 /** Whether the request of a failed attempt may have been carried out, or may still be. */
-export function mayHaveHappened({ code, fields }: ClientError): boolean {
+export function mayHaveHappened({ code, fields }: Failure): boolean {
   if (code === 'CLIENT_UNREACHABLE') return !NOTHING_SENT.has(String(fields['reason']));
   return !NOTHING_DONE.has(code);
 }
 
-/**
- * @param isOpen whether an attempt of the same call may have been carried out, as far as is known
- * @throws what is no ClientError: a fault of this program
- */
-export function outcomeOf(error: unknown, isOpen: boolean): Outcome<never> {
-  if (!(error instanceof ClientError)) throw error;
-  const { code, fields } = error;
+/** @param isOpen whether an attempt of the same call may have been carried out */
+export function outcomeOf({ code, fields }: Failure, isOpen: boolean): Outcome<never> {
   const { remoteCode, reason, check, part, expected } = fields;
   const told = remoteCode ?? reason ?? check ?? part ?? expected;
   const what = { code, ...(told === undefined ? {} : { detail: String(told) }) };

@@ -5,7 +5,7 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DevClusterError, type Deployment } from '@witan/devcluster';
+import { DevClusterError, LOAD_PROGRAM, type Deployment } from '@witan/devcluster';
 import { publicKeyPemOf } from '@witan/keys';
 import type { Caller } from './caller.ts';
 import { IMPORTED_NAME, importSecret } from './imported.ts';
@@ -18,7 +18,6 @@ import {
   type Draft,
   type OwnerKeys,
 } from './owners.ts';
-import { WORK_PROGRAM } from './program.ts';
 import { readHistory } from './readers.ts';
 import { Rounds } from './rounds.ts';
 
@@ -57,7 +56,7 @@ export class OwnerLoad {
   /** Sets a manifest that lists the clients' program, and an owner more whom changes need. */
   static async open(settings: OwnersSettings): Promise<OwnerLoad> {
     const { deployment, keys } = settings;
-    const measurement = await deployment.cluster.tee.measure(WORK_PROGRAM);
+    const measurement = await deployment.cluster.tee.measure(LOAD_PROGRAM);
     const draft = JSON.parse(await readFile(deployment.manifestFile, 'utf8')) as Draft;
     const caller = settings.caller('owners');
     try {

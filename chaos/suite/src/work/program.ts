@@ -1,32 +1,9 @@
-/** The program of `guest.ts`, as the hardware measures it, and what it is told. */
-import { builtFrom, installedProgram, REPOSITORY_ROOT, type ProgramSpec } from '@witan/tee-sim';
-
-const PACKAGES = [
-  'core',
-  'manifest',
-  'attestation',
-  'protocol',
-  'keys',
-  'evidence',
-  'downloads',
-  'transport',
-  'client',
-  'tee-sim',
-];
-
-/** A workload that asks for certificates at every replica. */
-export const WORK_PROGRAM: ProgramSpec = installedProgram({
-  name: 'work',
-  entry: 'chaos/suite/src/work/guest.ts',
-  files: [
-    ...builtFrom(PACKAGES),
-    'chaos/suite/src/operation.ts',
-    'chaos/suite/src/work/caller.ts',
-    'chaos/suite/src/work/guest.ts',
-    'chaos/suite/src/work/outcomes.ts',
-  ],
-  root: REPOSITORY_ROOT,
-});
+/** Runs the load generator as the clients of a history, and reads its output. */
+import type { LoadLine, LoadSettings } from '@witan/devcluster';
+import type { ProgramSpec } from '@witan/tee-sim';
+import type { Operation } from '../operation.ts';
+import { callMs } from './caller.ts';
+import { mayHaveHappened, outcomeOf } from './outcomes.ts';
 
 /** A client's program, and the workload as which it is attested. */
 export interface ClientProgram {
@@ -47,13 +24,33 @@ export interface ReplicaAddress {
   readonly address: string;
 }
 
-/** What the program is told, as JSON in the file that its argument names. */
-export interface GuestSettings {
-  readonly places: readonly ReplicaAddress[];
-  /** Reference values of the Coordinators, as in the manifest. */
-  readonly coordinators: readonly unknown[];
-  readonly workload: string;
-  /** Clients, each with one call at a time and a channel to each replica. */
-  readonly clients: number;
-  readonly pauseMs: number;
+/** Settings for clients that have certificates issued and renewed at every replica in turn. */
+export function historySettings(
+  places: readonly ReplicaAddress[],
+  clients: Pick<LoadSettings, 'coordinators' | 'workload' | 'concurrency' | 'pauseMs'>,
+): LoadSettings {
+  return {
+    ...clients,
+    endpoints: places.map(({ address }) => address),
+    channel: 'kept',
+    history: { slots: places.map(({ slot }) => slot), timeoutMs: callMs() },
+  };
+}
+
+/** @returns undefined if the line records no call, or was cut off */
+export function parseOperation(text: string): Operation | undefined {
+  let line: LoadLine;
+  if (!text.startsWith('{"kind"')) return undefined;
+  try {
+    line = JSON.parse(text) as LoadLine;
+  } catch {
+    return undefined;
+  }
+  if (!('call' in line)) return undefined;
+  const { workload, result, ...call } = line.call;
+  const outcome =
+    'error' in result
+      ? outcomeOf(result.error, result.attempts.some(mayHaveHappened))
+      : ({ kind: 'ok', answer: result } as const);
+  return { ...call, asked: { workload }, outcome };
 }

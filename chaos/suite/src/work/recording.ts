@@ -3,6 +3,7 @@ import { open } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SuiteError } from '../errors.ts';
 import { clockMs, type Operation } from '../operation.ts';
+import { parseOperation } from './program.ts';
 
 const POLL_MS = 100;
 
@@ -87,7 +88,8 @@ export class Recording {
   async #read(): Promise<void> {
     for (const tail of this.#tails) {
       for (const line of await tail.lines()) {
-        if (line.startsWith('{')) this.add(JSON.parse(line) as Operation);
+        const operation = parseOperation(line);
+        if (operation !== undefined) this.add(operation);
       }
     }
   }

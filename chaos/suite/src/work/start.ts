@@ -7,6 +7,7 @@ import type { ReferenceValues } from '@witan/attestation';
 import {
   coordinatorValues,
   DevClusterError,
+  LOAD_PROGRAM,
   MeshPair,
   readReferenceValues,
   type Deployment,
@@ -17,12 +18,7 @@ import { clockMs, type Operation } from '../operation.ts';
 import { Caller } from './caller.ts';
 import { OwnerLoad, WITHDRAWN_AT_TIMES } from './owner-load.ts';
 import type { OwnerKeys } from './owners.ts';
-import {
-  WORK_PROGRAM,
-  type ClientProgram,
-  type GuestSettings,
-  type ReplicaAddress,
-} from './program.ts';
+import { historySettings, type ClientProgram, type ReplicaAddress } from './program.ts';
 import { readAlways } from './readers.ts';
 import { Recording } from './recording.ts';
 import type { Work } from './work.ts';
@@ -184,17 +180,21 @@ export class ClusterWork implements Work {
   }
 
   /** Starts a measured program that has certificates issued all the time. */
-  async #ask(workload: string, clients: number, pauseMs: number): Promise<void> {
+  async #ask(workload: string, concurrency: number, pauseMs: number): Promise<void> {
     const { deployment, directory } = this.#parts.settings;
     const { coordinators } = await readReferenceValues(deployment.cluster);
-    const places = this.#places.map(({ slot, address }): ReplicaAddress => ({ slot, address }));
-    const settings: GuestSettings = { places, coordinators, workload, clients, pauseMs };
+    const settings = historySettings(this.#places, {
+      coordinators,
+      workload,
+      concurrency,
+      pauseMs,
+    });
     const base = join(directory, `${workload}-${process.pid}-${this.#guests.length}`);
     await writeFile(`${base}.json`, JSON.stringify(settings));
     this.#recording.follow(`${base}.out`);
     const output = { stdoutPath: `${base}.out`, stderrPath: `${base}.err` };
     const args = [`${base}.json`];
-    const guest = await this.#launch({ program: WORK_PROGRAM, workload, args, ...output });
+    const guest = await this.#launch({ program: LOAD_PROGRAM, workload, args, ...output });
     this.#guests.push(guest);
   }
 

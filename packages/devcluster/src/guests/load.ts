@@ -1,16 +1,22 @@
 /**
- * A measured load generator that requests certificates, in a closed loop or at a fixed rate (open
- * loop), and prints a line for each acknowledged request. The quickstart, tests and benchmarks use
- * it. It runs in a simulated guest, is attested like any workload, and trusts none of its input.
+ * A measured load generator that requests certificates in closed loops, and prints a line for each
+ * request. The quickstart, drills, chaos, tests and benchmarks use it. It runs in a simulated
+ * guest, is attested like any workload, and trusts none of its input.
  *
  * Argument: the path of a JSON file with the settings below. It stops on SIGTERM or after
  * `durationMs`, once in-flight requests have completed.
  */
-import { generateKeyPairSync, X509Certificate } from 'node:crypto';
+import { createHash, generateKeyPairSync, X509Certificate, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EVIDENCE_KINDS, isAzureKind, parseReferenceValues } from '@witan/attestation';
-import { ApprovedBuilds, createClient, type Client } from '@witan/client';
+import {
+  ApprovedBuilds,
+  ClientError,
+  createClient,
+  type Client,
+  type Credentials,
+} from '@witan/client';
 import { describeError, JsonField } from '@witan/core';
 import { nodeCrypto } from '@witan/keys';
 import { readClusterBinding, type FirstOwnersJson } from '@witan/manifest';
@@ -28,14 +34,42 @@ export interface LoadSettings {
   readonly channel: 'kept' | 'fresh';
   /** Loops, each with one request at a time. */
   readonly concurrency: number;
-  readonly durationMs: number;
+  /** Default: until SIGTERM. */
+  readonly durationMs?: number;
   /** Pause between two requests of one loop. Default 0. */
   readonly pauseMs?: number;
   /**
-   * Open-loop rate in requests per second, each on a new channel; replaces the loops. Latency is
-   * measured from a request's scheduled time. A request fails if too many are in flight.
+   * Records a history for consistency checks: each key is certified twice, and each line has a
+   * `call`. The first loop may use any endpoint; the others ask one endpoint after the other.
    */
-  readonly ratePerSecond?: number;
+  readonly history?: {
+    /** The slot at each endpoint. */
+    readonly slots: readonly string[];
+    readonly timeoutMs: number;
+  };
+}
+
+type Failure = Pick<ClientError, 'code' | 'fields'>;
+
+/** Digests are SHA-256, in hex. */
+interface Issued {
+  readonly serial: string;
+  readonly root: string;
+  readonly secrets: Readonly<Record<string, string>>;
+  readonly generation: number;
+  readonly notAfterMs: number;
+}
+
+/** A request in a history. Times are milliseconds of the machine's monotonic clock. */
+interface Call {
+  readonly name: 'issue' | 'renew';
+  readonly client: string;
+  /** Empty if any replica could answer. */
+  readonly slot: string;
+  readonly workload: string;
+  readonly startedMs: number;
+  readonly endedMs: number;
+  readonly result: Issued | { readonly error: Failure; readonly attempts: readonly Failure[] };
 }
 
 /** One line of output. Times in milliseconds since 1970, with fractions. */
@@ -46,12 +80,14 @@ export type LoadLine =
       readonly serial: string;
       readonly sentMs: number;
       readonly acknowledgedMs: number;
+      readonly call?: Call;
     }
   | {
       readonly kind: 'failed';
       readonly error: string;
       readonly sentMs: number;
       readonly atMs: number;
+      readonly call?: Call;
     }
   | { readonly kind: 'done' };
 
@@ -62,13 +98,13 @@ const coordinators = settings.coordinators.map((value, index) =>
 const fields = new JsonField(settings, '', ({ path }) => new TypeError(`invalid ${path}`)).object();
 const builds = settings.approvers && new ApprovedBuilds(readClusterBinding(fields, nodeCrypto));
 const provider = simulatedProgramProvider('load');
+const { endpoints, workload, history, durationMs, pauseMs } = settings;
 let running = true;
-process.on('SIGTERM', () => {
+const stop = (): void => {
   running = false;
-});
-setTimeout(() => {
-  running = false;
-}, settings.durationMs).unref();
+};
+process.on('SIGTERM', stop);
+if (durationMs !== undefined) setTimeout(stop, durationMs).unref();
 
 function print(line: LoadLine): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);
@@ -78,87 +114,118 @@ function nowMs(): number {
   return performance.timeOrigin + performance.now();
 }
 
-function connectTo(offset: number): Client {
-  const { endpoints } = settings;
-  const first = offset % endpoints.length;
-  return createClient({
-    endpoints: [...endpoints.slice(first), ...endpoints.slice(0, first)],
-    coordinators,
-    ...(builds && { approvedBuilds: builds }),
-    prover: {
-      evidenceTypes: EVIDENCE_KINDS,
-      prove: proveWith(provider),
-    },
-    ...(hasSlowReports() || coordinators.some(({ tee }) => isAzureKind(tee))
-      ? { timeoutMs: 60_000 }
-      : { timeoutMs: 20_000, connectTimeoutMs: 3_000 }),
-  });
+function monotonicMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
 }
 
-async function ask(client: Client, sentMs: number): Promise<void> {
-  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
+function sha256(bytes: Uint8Array): string {
+  return createHash('sha256').update(bytes).digest('hex');
+}
+
+function summarize(credentials: Credentials, serial: string): Issued {
+  const { rootCertificate, secretVersions, generation } = credentials;
+  const secrets = [...secretVersions].flatMap(([name, versions]) =>
+    versions.map(
+      ({ version, secret }) => [`${name}.v${version}`, sha256(secret.expose())] as const,
+    ),
+  );
+  // A missing value counts as another value.
+  const imported = [...credentials.importedSecrets].map(
+    ([name, current]) => [name, current ? sha256(current.secret.expose()) : 'none'] as const,
+  );
+  return {
+    serial: serial.padStart(32, '0'),
+    root: sha256(rootCertificate),
+    secrets: Object.fromEntries([...secrets, ...imported]),
+    generation,
+    notAfterMs: credentials.notAfter,
+  };
+}
+
+/** @throws any other error than a ClientError, because that is a bug of this program */
+function toFailure(error: unknown): Failure {
+  if (!(error instanceof ClientError)) throw error;
+  return { code: error.code, fields: error.fields };
+}
+
+interface Channel {
+  readonly client: Client;
+  readonly caller: Pick<Call, 'client' | 'slot' | 'workload'>;
+  /** The distinct codes and reasons of the current request's failed attempts. */
+  readonly attempts: Failure[];
+}
+
+/** @param slot if not empty, only the endpoint at `offset` is used */
+function connectTo(worker: number, offset: number, slot = ''): Channel {
+  const first = offset % endpoints.length;
+  const rotated = [...endpoints.slice(first), ...endpoints.slice(0, first)];
+  const timeouts =
+    hasSlowReports() || coordinators.some(({ tee }) => isAzureKind(tee))
+      ? { timeoutMs: 60_000 }
+      : { timeoutMs: 20_000, connectTimeoutMs: 3_000 };
+  const attempts: Failure[] = [];
+  const client = createClient({
+    endpoints: slot === '' ? rotated : rotated.slice(0, 1),
+    coordinators,
+    ...(builds && { approvedBuilds: builds }),
+    prover: { evidenceTypes: EVIDENCE_KINDS, prove: proveWith(provider) },
+    ...(history ? { timeoutMs: history.timeoutMs } : timeouts),
+    onEvent: (event) => {
+      if (event.kind !== 'attempt-failed') return;
+      const {
+        code,
+        fields: { reason = '' },
+      } = event.error;
+      const isKnown = attempts.some((one) => one.code === code && one.fields['reason'] === reason);
+      if (!isKnown) attempts.push({ code, fields: { reason } });
+    },
+  });
+  const caller = { client: `${workload}-${process.pid}-${worker}`, slot, workload };
+  return { client, caller, attempts };
+}
+
+/** @returns whether the request was acknowledged */
+async function ask(channel: Channel, name: Call['name'], privateKey: KeyObject): Promise<boolean> {
+  const { client, caller, attempts } = channel;
+  attempts.length = 0;
+  const [sentMs, startedMs] = [nowMs(), monotonicMs()];
+  const record = (result: Call['result']): { readonly call: Call } => ({
+    call: { name, ...caller, startedMs, endedMs: monotonicMs(), result },
+  });
   try {
-    const { certificate } = await client.issueCredentials({
-      privateKey,
-      workload: settings.workload,
-    });
-    const serial = new X509Certificate(certificate).serialNumber.toLowerCase();
-    print({ kind: 'acknowledged', serial, sentMs, acknowledgedMs: nowMs() });
+    const credentials = await client.issueCredentials({ privateKey, workload });
+    const serial = new X509Certificate(credentials.certificate).serialNumber.toLowerCase();
+    const details = history && record(summarize(credentials, serial));
+    print({ kind: 'acknowledged', serial, sentMs, acknowledgedMs: nowMs(), ...details });
+    return true;
   } catch (error) {
-    print({ kind: 'failed', error: describeError(error), sentMs, atMs: nowMs() });
+    const details = history && record({ error: toFailure(error), attempts });
+    print({ kind: 'failed', error: describeError(error), sentMs, atMs: nowMs(), ...details });
+    return false;
   }
 }
 
 async function loop(worker: number): Promise<void> {
-  let client = connectTo(worker);
-  for (let turn = 0; running; turn += 1) {
-    await ask(client, nowMs());
-    if (settings.pauseMs !== undefined) await sleep(settings.pauseMs);
-    if (settings.channel === 'fresh') {
-      client.close();
-      client = connectTo(worker + turn + 1);
-    }
-  }
-  client.close();
-}
-
-/**
- * Maximum in-flight requests; further requests fail. Handshakes share the CPU, so with too many at
- * once all of them would time out.
- */
-const UNDER_WAY_MAX = 64;
-
-async function atRate(ratePerSecond: number): Promise<void> {
-  const startedMs = nowMs();
-  const dueMs = (turn: number): number => startedMs + (turn * 1000) / ratePerSecond;
-  const underWay = new Set<Promise<void>>();
-  let turn = 0;
-  const refuse = (error: string): void => {
-    print({ kind: 'failed', error, sentMs: dueMs(turn), atMs: nowMs() });
+  const slots = history && worker > 0 ? history.slots : [''];
+  const kept = new Map<string | undefined, Channel>();
+  const askAt = async (turn: number, name: Call['name'], key: KeyObject): Promise<boolean> => {
+    const slot = slots[turn % slots.length];
+    const channel = kept.get(slot) ?? connectTo(worker, turn, slot);
+    const isAcknowledged = await ask(channel, name, key);
+    if (pauseMs !== undefined) await sleep(pauseMs);
+    if (settings.channel === 'kept') kept.set(slot, channel);
+    else channel.client.close();
+    return isAcknowledged;
   };
-  for (; running; turn += 1) {
-    // Timers are late by up to a millisecond or two; several requests may be due together.
-    await sleep(Math.max(0, dueMs(turn) - nowMs()));
-    if (underWay.size >= UNDER_WAY_MAX) {
-      refuse('too many requests under way');
-      continue;
-    }
-    const client = connectTo(turn);
-    const asked = ask(client, dueMs(turn)).finally(() => {
-      client.close();
-      underWay.delete(asked);
-    });
-    underWay.add(asked);
+  for (let turn = worker; running; turn += 1) {
+    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
+    const isIssued = await askAt(turn, 'issue', privateKey);
+    if (history && isIssued && running) await askAt(turn + 1, 'renew', privateKey);
   }
-  // Count requests that were due but never sent as failures, so that they are not omitted.
-  for (; dueMs(turn) < nowMs(); turn += 1) refuse('not sent in time');
-  await Promise.all(underWay);
+  for (const { client } of kept.values()) client.close();
 }
 
-const { concurrency, ratePerSecond } = settings;
 print({ kind: 'ready' });
-await (ratePerSecond === undefined
-  ? Promise.all(Array.from({ length: concurrency }, (_, worker) => loop(worker)))
-  : atRate(ratePerSecond));
+await Promise.all(Array.from({ length: settings.concurrency }, (_, worker) => loop(worker)));
 print({ kind: 'done' });
 process.exit(0);
