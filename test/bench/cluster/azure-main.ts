@@ -10,8 +10,9 @@ import {
   startDeployment,
   type Deployment,
 } from '../../../packages/devcluster/src/index.ts';
-import { podsOf, startAll } from './light-pods.ts';
+import { startAll } from './many-pods.ts';
 import { figure, tellFigures } from './measure.ts';
+import { podTemplate } from './mesh/mesh-pods.ts';
 
 const USAGE = `Usage: npm run bench -- azure [--pods N] [--strangers N] [--json]
 
@@ -28,7 +29,7 @@ async function measure(
   podCount: number,
   strangers: number,
 ): Promise<number[]> {
-  const pods = await podsOf(deployment, podCount, 'az-snp');
+  const template = await podTemplate(deployment, 'az-snp');
   const done = new AbortController();
   const pester = async (client: Client): Promise<void> => {
     while (!done.signal.aborted) {
@@ -41,7 +42,7 @@ async function measure(
     pester(await clientOf(deployment.cluster)),
   );
   try {
-    return await startAll(pods);
+    return await startAll(template, podCount);
   } finally {
     done.abort();
     await Promise.allSettled(noise);

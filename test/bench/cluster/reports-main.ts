@@ -13,8 +13,9 @@ import {
   type Deployment,
 } from '../../../packages/devcluster/src/index.ts';
 import { TIMING_VARIABLE, TIMINGS } from '../../../packages/tee-sim/src/index.ts';
-import { podsOf, renew, startAll } from './light-pods.ts';
+import { podFactory, startAll } from './many-pods.ts';
 import { figure, tellFigures, type Figure } from './measure.ts';
+import { podTemplate } from './mesh/mesh-pods.ts';
 
 const USAGE = `Usage: npm run bench -- reports [--timing NAME] [--pods N] [--json]
 
@@ -55,22 +56,25 @@ async function failovers(deployment: Deployment): Promise<Figure[]> {
   const { cluster } = deployment;
   const connected: number[] = [];
   const reconnected: number[] = [];
-  for (const start of await podsOf(deployment, FAILOVERS, 'snp')) {
+  const createPod = podFactory(await podTemplate(deployment));
+  for (let round = 0; round < FAILOVERS; round += 1) {
     await waitUntilServing(cluster, WAIT_MS);
     await sleep(SETTLE_MS);
     const leader = (await waitUntilServing(cluster, WAIT_MS))[0]?.leader;
     assert(leader !== undefined, 'a cluster that serves has a leader');
     const followers = cluster.endpoints.filter((_, at) => cluster.slots[at]?.slot !== leader);
-    const [staying, moving] = await Promise.all([start(followers), start(followers)]);
-    moving.close();
+    const staying = createPod({ endpoints: followers });
+    const moving = createPod({ endpoints: followers });
+    await Promise.all([staying.issue(), moving.issue()]);
+    moving.client.close();
     const startMs = performance.now();
     await cluster.killSlot(leader);
     await Promise.all([
-      renew(staying).then(() => connected.push(performance.now() - startMs)),
-      renew(moving).then(() => reconnected.push(performance.now() - startMs)),
+      staying.issue().then(() => connected.push(performance.now() - startMs)),
+      moving.issue().then(() => reconnected.push(performance.now() - startMs)),
     ]);
-    staying.close();
-    moving.close();
+    staying.client.close();
+    moving.client.close();
     await cluster.startSlot(leader);
   }
   return [
@@ -82,7 +86,7 @@ async function failovers(deployment: Deployment): Promise<Figure[]> {
 async function serve(directory: string, podCount: number): Promise<Figure[]> {
   const deployment = await startDeployment(directory);
   try {
-    const times = await startAll(await podsOf(deployment, podCount, 'snp'));
+    const times = await startAll(await podTemplate(deployment), podCount);
     return [
       figure('all pods have a certificate', 'ms', 'lower', [Math.max(...times)], SERVED_MS_MAX),
       ...(await failovers(deployment)),

@@ -5,33 +5,26 @@
  *
  * Argument: the path of a JSON file with the settings below. Exits on SIGTERM.
  */
-import { generateKeyPairSync, hash, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeEvidence, rememberingSignatures } from '@witan/attestation';
-import {
-  ApprovedBuilds,
-  ClientError,
-  createClient,
-  type Client,
-  type ClientOptions,
-} from '@witan/client';
+import { ClientError } from '@witan/client';
 import type * as Sdk from '@witan/client';
-import { createIncarnationIdentity, nodeCrypto } from '@witan/keys';
-import {
-  inProcessEvidenceProvider,
-  loadOrCreateHierarchy,
-  simulatedProgramProvider,
-} from '@witan/tee-sim';
-import { ConcurrencyLimiter } from '@witan/transport';
-import { parseWorkloadInitdata } from '../../../../packages/initializer/src/shared/initdata.ts';
 import { Renewal } from '../../../../packages/initializer/src/renewer/renew.ts';
 import type { CurrentCredentials } from '../../../../packages/initializer/src/shared/session.ts';
+import { podFactory, type PodTemplate } from '../many-pods.ts';
 
 /** What the pods do. */
 export type PodLoad =
   /** Each loop starts a pod when the previous one has its first certificate. */
   | { readonly kind: 'loops'; readonly count: number }
+  /** All pods start at `atMs`. Until `loopsUntilMs`, each process runs `loops` loops. */
+  | {
+      readonly kind: 'herd';
+      readonly count: number;
+      readonly atMs: number;
+      readonly loops: number;
+      readonly loopsUntilMs: number;
+    }
   /** Pods start at a fixed rate. Each makes one attempt. */
   | { readonly kind: 'arrivals'; readonly count: number }
   /** Sidecars stay connected. By default, they renew only when they have to. */
@@ -46,10 +39,7 @@ export type PodLoad =
 
 /** Settings of the program. */
 export interface PodSettings {
-  readonly endpoints: readonly string[];
-  readonly initdataFile: string;
-  /** For the evidence of other workloads than the one that this process was launched as. */
-  readonly hardware: { readonly directory: string; readonly measurement: string };
+  readonly template: PodTemplate;
   readonly load: PodLoad;
 }
 
@@ -69,12 +59,13 @@ export interface PodLine {
     | 'unheld';
   readonly sentMs: number;
   readonly atMs: number;
-  /** The endpoint, a sidecar's workload, or the error. */
+  /** The endpoint, a sidecar's workload, or the last error. */
   readonly detail: string;
+  /** For a first certificate: the connections and calls that were begun, except deferred ones. */
+  readonly attempts?: number;
 }
 
 /** As in the initializer. */
-const OPERATION_MS = 120_000;
 const CHECK_MS = 60_000;
 /** Sidecars that start concurrently. */
 const STARTING_MAX = 16;
@@ -83,89 +74,58 @@ const STARTING_MAX = 16;
 const { SharedConnection }: Partial<typeof Sdk> = await import('@witan/client');
 const REPLICAS_EACH = SharedConnection ? 1 : 2;
 
-const {
-  endpoints,
-  initdataFile,
-  load,
-  hardware: simulated,
-} = JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')) as PodSettings;
-const initdata = parseWorkloadInitdata(readFileSync(initdataFile));
-const { firstOwners, workload } = initdata;
-const ownProvider = simulatedProgramProvider('pods');
-/** The simulated CPU accepts 64 concurrent requests, so a report keeps its permit to the end. */
-const hardware = new ConcurrencyLimiter(48, undefined, Infinity);
-// Sharing these leaves more CPU time for the Coordinators, and saves them no work.
-const { tlsKeyPem, tlsCertificatePem, spkiDer } = createIncarnationIdentity();
-const identity = { privateKeyPem: tlsKeyPem, certificatePem: tlsCertificatePem, spkiDer };
-const crypto = rememberingSignatures(nodeCrypto, 1_024);
+const { template, load } = JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')) as PodSettings;
+const createPod = podFactory(template);
 
-function print(kind: PodLine['kind'], sentMs: number, detail = ''): void {
+function print(kind: PodLine['kind'], sentMs: number, detail = '', attempts?: number): void {
   const line: PodLine = { kind, sentMs, atMs: Date.now(), detail };
-  process.stdout.write(`${JSON.stringify(line)}\n`);
+  process.stdout.write(`${JSON.stringify({ ...line, attempts })}\n`);
 }
 
-/** A workload, and the source of its evidence. */
-type Guest = readonly [workload: string, provider: typeof ownProvider];
-
-function guestsOf(names: readonly string[]): readonly Guest[] {
-  const hierarchy = loadOrCreateHierarchy(simulated.directory, 'Genoa');
-  const measurement = Buffer.from(simulated.measurement, 'hex');
-  return names.map((name) => {
-    const hostData = hash('sha256', name, 'buffer');
-    return [name, inProcessEvidenceProvider(hierarchy, { measurement, hostData })];
-  });
-}
-
-function connect(provider: Guest[1], options: Partial<ClientOptions>): Client {
-  return createClient({
-    endpoints,
-    // As pods generated for Kubernetes, they learn the Coordinators' builds from the history.
-    coordinators: [],
-    approvedBuilds: new ApprovedBuilds({
-      ...(firstOwners && { approvers: firstOwners }),
-      ...initdata,
-    }),
-    identity,
-    crypto,
-    prover: {
-      evidenceTypes: ['snp', 'tdx'],
-      prove: (reportData, signal) =>
-        hardware.run('', signal, async () => encodeEvidence(await provider.collect(reportData))),
-    },
-    timeoutMs: OPERATION_MS,
-    ...(firstOwners && { firstOwners }),
-    ...options,
-  });
-}
-
-function newKey(): KeyObject {
-  return generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).privateKey;
+function nameError({ code, fields }: ClientError): string {
+  return `${code} ${String(fields['reason'] ?? '')}`.trim();
 }
 
 async function firstCertificate(sentMs: number, isRetried: boolean): Promise<void> {
   const ended = new AbortController();
-  const client = connect(ownProvider, {
+  let [failures, lastError] = [0, ''];
+  const { client, issue } = createPod({
     signal: ended.signal,
     onEvent: (event) => {
-      if (isRetried || ended.signal.aborted || event.kind !== 'attempt-failed') return;
+      if (ended.signal.aborted || event.kind !== 'attempt-failed') return;
       const { retryAfterMs, reason = event.error.code } = event.error.fields;
+      if (retryAfterMs === undefined) failures += 1;
+      lastError = nameError(event.error);
+      if (isRetried) return;
       if (retryAfterMs === undefined) print('failed', sentMs, String(reason));
       else print('deferred', sentMs);
       ended.abort();
     },
   });
   try {
-    await client.issueCredentials({ privateKey: newKey(), workload });
-    print('issued', sentMs);
+    await issue();
+    print('issued', sentMs, lastError, failures + 1);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    if (!ended.signal.aborted) print('failed', sentMs, error.code);
+    if (!ended.signal.aborted) print('failed', sentMs, nameError(error), failures);
   }
   client.close();
 }
 
-async function loop(): Promise<never> {
-  for (;;) await firstCertificate(Date.now(), true);
+async function loops(count: number, untilMs = Infinity): Promise<void> {
+  const loop = async (): Promise<void> => {
+    while (Date.now() < untilMs) await firstCertificate(Date.now(), true);
+  };
+  await Promise.all(Array.from({ length: count }, loop));
+}
+
+/** The loops run in the same process, so that its code is as warm for the herd as for them. */
+async function herd(plan: Extract<PodLoad, { kind: 'herd' }>): Promise<void> {
+  void loops(plan.loops, plan.loopsUntilMs);
+  await sleep(Math.max(0, plan.atMs - Date.now()));
+  for (let pod = 0; pod < plan.count; pod += 1) void firstCertificate(plan.atMs, true);
+  // Like the other loads, it runs until SIGTERM.
+  setInterval(() => undefined, CHECK_MS);
 }
 
 /** Latency counts from the scheduled time, so a late start does not hide any. */
@@ -218,16 +178,15 @@ class Connections {
 /** Resolves when the sidecar has its first certificate. */
 async function startSidecar(
   { renewMs, checkMs = CHECK_MS }: Extract<PodLoad, { kind: 'sidecars' }>,
-  // A provider makes one report at a time. Behind a shared one, handshakes would time out.
-  [name, provider]: Guest = [workload, simulatedProgramProvider('pods')],
+  workload: string | undefined,
 ): Promise<void> {
-  const privateKey = newKey();
   const state = new Connections();
   const { shared } = state;
-  const client = connect(provider, { onEvent: state.onEvent, ...(shared && { shared }) });
+  const pod = createPod({ onEvent: state.onEvent, ...(shared && { shared }) }, workload);
+  const { client, workload: name } = pod;
   const issue = async (kind: PodLine['kind']): Promise<CurrentCredentials> => {
     const sentMs = Date.now();
-    const held = await client.issueCredentials({ privateKey, workload: name });
+    const held = await pod.issue();
     print(kind, sentMs, name);
     state.answered(held.trust);
     // A certificate is renewed after two thirds of its lifetime.
@@ -257,13 +216,14 @@ async function startSidecar(
 
 process.on('SIGTERM', () => process.exit(0));
 if (load.kind === 'arrivals') await arrivals(load.count);
-else if (load.kind === 'loops') await Promise.all(Array.from({ length: load.count }, loop));
+else if (load.kind === 'loops') await loops(load.count);
+else if (load.kind === 'herd') await herd(load);
 else {
-  const guests = load.workloads && guestsOf(load.workloads);
+  const { workloads } = load;
   let left = load.count;
   for (let lane = 0; lane < STARTING_MAX; lane += 1) {
     void (async () => {
-      while (left-- > 0) await startSidecar(load, guests?.[left % guests.length]);
+      while (left-- > 0) await startSidecar(load, workloads?.[left % workloads.length]);
     })();
   }
 }

@@ -16,10 +16,11 @@ import {
 import { sleepMs } from '../../../../packages/devcluster/src/processes.ts';
 import { bundle } from '../../../../scripts/build/bundle.ts';
 import { PACKAGE_FILE, PROGRAMS_FILE, programsOf } from '../../../../scripts/build/programs.ts';
+import type { PodTemplate } from '../many-pods.ts';
 import type { PodLine, PodLoad, PodSettings } from './mesh-pods-guest.ts';
 
 /** One process would be the bottleneck on more than one core. */
-const PROCESSES = 2;
+export const PROCESSES: number = 2;
 const POLL_INTERVAL_MS = 100;
 /** A wait fails if the pods print nothing for this long. */
 const STALL_MS = 90_000;
@@ -93,8 +94,25 @@ export interface Pods {
   /** All output so far. */
   lines(): Promise<readonly PodLine[]>;
   /** Waits until `count` lines match. @returns the last of them */
-  until(count: number, matches: (line: PodLine) => boolean): Promise<PodLine>;
+  until(count: number, matches: (line: PodLine) => boolean, stallMs?: number): Promise<PodLine>;
   stop(): Promise<void>;
+}
+
+/** Pods of the example's workload `orders`, on 100 nodes. */
+export async function podTemplate(
+  deployment: Deployment,
+  tee: PodTemplate['tee'] = 'snp',
+  program: ProgramSpec | string = 'initializer',
+): Promise<PodTemplate> {
+  const { cluster } = deployment;
+  return {
+    endpoints: cluster.endpoints,
+    initdata: Buffer.from(await deployment.initdata('orders')).toString(),
+    directory: cluster.layout.tee,
+    measurement: await cluster.tee.measure(program),
+    tee,
+    nodes: 100,
+  };
 }
 
 let started = 0;
@@ -111,12 +129,9 @@ export async function startPods(
   const processes = Math.min(PROCESSES, Math.ceil(load.count));
   const base = join(layout.directory, `pods-${(started += 1)}`);
   const settings: PodSettings = {
-    endpoints,
-    initdataFile: `${base}.toml`,
-    hardware: { directory: layout.tee, measurement: await tee.measure(program) },
+    template: { ...(await podTemplate(deployment, 'snp', program)), endpoints, nodes: 1 },
     load: { ...load, count: load.count / processes },
   };
-  await writeFile(settings.initdataFile, initdata);
   await writeFile(`${base}.json`, JSON.stringify(settings));
   const output = await open(`${base}.out`, 'a+');
   const launch = { program, initdata, args: [`${base}.json`], chip: 'chip-pods' };
@@ -138,13 +153,13 @@ export async function startPods(
   };
   return {
     lines,
-    until: async (count, matches) => {
+    until: async (count, matches, stallMs = STALL_MS) => {
       const sinceMs = Date.now();
       for (;;) {
         const found = (await lines()).filter(matches);
         const last = found[count - 1];
         if (last !== undefined) return last;
-        if (Date.now() - Math.max(sinceMs, found.at(-1)?.atMs ?? 0) > STALL_MS) {
+        if (Date.now() - Math.max(sinceMs, found.at(-1)?.atMs ?? 0) > stallMs) {
           throw new Error(`the pods stalled at ${found.length} of ${count}\n${errors.slice(-500)}`);
         }
         await sleepMs(POLL_INTERVAL_MS);

@@ -50,8 +50,10 @@ async function buildVersions(directory: string, plan: ReleasePlan): Promise<read
     await buildCommit(directory, RELEASE_0_3_0),
     join(directory, RELEASE_0_3_0),
   ];
-  // There, it imports the release's client and renewal loop.
-  await cp(join(REPOSITORY_ROOT, PODS_PROGRAM.entry), join(root, PODS_PROGRAM.entry));
+  // There, they import the release's client and renewal loop.
+  for (const file of [PODS_PROGRAM.entry, 'test/bench/cluster/many-pods.ts']) {
+    await cp(join(REPOSITORY_ROOT, file), join(root, file));
+  }
   return [current, await versionOf('0.3.0', build, root)];
 }
 
