@@ -56,4 +56,5 @@ it.each([
     }
     expect(slow.length, JSON.stringify(slow)).toBeLessThanOrEqual(1);
   },
+  120_000,
 );

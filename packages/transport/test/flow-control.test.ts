@@ -42,7 +42,9 @@ it('lets a replica send a megabyte on each of two streams before it hears anythi
   async function* megabyte(): AsyncGenerator<{ messages: Uint8Array[] }> {
     yield { messages: [new Uint8Array(1e6)] };
   }
-  const send = () => Array.fromAsync(connection.stream(PeerService.method.exchange, megabyte()));
+  const send = async (): Promise<void> => {
+    for await (const _ of connection.stream(PeerService.method.exchange, megabyte())) void _;
+  };
   await Promise.race([arrived.promise, Promise.allSettled([send(), send()])]);
   expect(sizes).toEqual([1e6, 1e6]);
 });
