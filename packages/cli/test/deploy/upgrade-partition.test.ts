@@ -14,6 +14,7 @@ interface Pod {
   readonly revision: string;
   age: number;
   votes: boolean;
+  deletionTimestamp?: string;
 }
 
 const NAMED = { name: 'witan', namespace: 'default' };
@@ -29,6 +30,7 @@ function annotate(revision: string): object {
 class Model {
   readonly pods: Pod[];
   readonly deleted: number[] = [];
+  readonly deployment = { unconfirmed: false };
   template = 'old';
   observed = 'old';
   partition = 0;
@@ -130,7 +132,7 @@ class Model {
       reachable: votes,
     }));
     const client = { stepDown: () => this.#elect() };
-    return { client, members: { members } } as unknown as ClusterState;
+    return { client, deployment: this.deployment, members: { members } } as unknown as ClusterState;
   }
 
   #statefulSet(): KubeObject {
@@ -151,6 +153,7 @@ class Model {
     const metadata = {
       ...NAMED,
       name: `witan-${at}`,
+      deletionTimestamp: pod.deletionTimestamp,
       labels: { 'controller-revision-hash': pod.revision },
       annotations: annotate(pod.revision),
       ownerReferences: [{ kind: 'StatefulSet', name: 'witan' }],
@@ -242,4 +245,31 @@ it('holds all pods when somebody applies another template', async () => {
   model.onSecond = () => (model.template = model.second < 4 ? 'new' : 'other');
   await expect(model.replace()).rejects.toThrow('now has the initdata');
   expect(model.partition).toBe(3);
+});
+
+it('does not give an evicted pod the build that has failed', async () => {
+  const model = new Model(3);
+  await model.apply('broken');
+  const evicted = { revision: 'old', age: 99, votes: true, deletionTimestamp: 'now' };
+  model.onSecond = () => {
+    if (model.second === 8) model.pods[1] = evicted;
+    if (model.second === 11) model.restart(1);
+  };
+  await expect(model.replace()).rejects.toMatchObject(BLOCKED);
+  expect(model.revisions).toBe('old,old,broken');
+});
+
+it('never stops the only replica', async () => {
+  const model = new Model(1);
+  await model.apply('old+toleration');
+  await expect(model.replace()).rejects.toThrow('a single replica');
+  expect(model.deleted).toEqual([]);
+});
+
+it('stops no replica after a recovery that owners have not confirmed', async () => {
+  const model = new Model(3);
+  await model.apply('new');
+  model.deployment.unconfirmed = true;
+  await expect(model.replace()).rejects.toThrow('admits no other build');
+  expect(model.deleted).toEqual([]);
 });

@@ -16,6 +16,25 @@ export function slotsDown(
   return slots.filter((slot) => !voting.some((member) => member.slot === slot));
 }
 
+/** @throws CliError CLI_UPGRADE_BLOCKED if the successor of a stopped replica could not join */
+export function requireReplaceable(
+  replicas: number,
+  deployment: { readonly unconfirmed?: boolean },
+): void {
+  if (replicas === 1) {
+    throw blocked(
+      'a single replica cannot be replaced without a recovery',
+      'run witan scale 3, or see docs/operate/upgrade.md',
+    );
+  }
+  if (deployment.unconfirmed === true) {
+    throw blocked(
+      'the cluster has recovered without its owners, and admits no other build',
+      'run witan cluster confirm',
+    );
+  }
+}
+
 /**
  * A partition releases the pods from the last to the first. So only the last slots may be down:
  * reaching an earlier one would stop a second replica.

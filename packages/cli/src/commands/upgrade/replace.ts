@@ -7,7 +7,7 @@ import type { PreparedInstallation } from '../../installation/resolve.ts';
 import { initdataOf, isActive, type KubeObject } from '../../kubernetes/objects.ts';
 import type { Steps } from '../../kubernetes/steps.ts';
 import { diagnose, showLogs } from '../../rollout/diagnose.ts';
-import { slotsDown } from './checks.ts';
+import { requireReplaceable, slotsDown } from './checks.ts';
 import { isLimited, moveLeadership } from './forget-peers.ts';
 import type { ClusterState, Owners } from './owners.ts';
 import { holdPods, partitionOf, setPartition } from './partition.ts';
@@ -120,6 +120,8 @@ async function protectOutdated(
   const last = replicas.findLastIndex(({ isOutdated }) => isOutdated);
   const partition = partitionOf(statefulSet);
   if (partition === last) return undefined;
+  // A deleted pod does not count as outdated, but must not return as a build that has failed.
+  if (partition > last + 1 && !replicas.slice(partition).every(isDone)) return undefined;
   if (partition !== last + 1) await setPartition(steps, statefulSet, last + 1);
   return last >= 0 && replicas.slice(last + 1).every(isDone) ? last : undefined;
 }
@@ -145,11 +147,12 @@ async function advance(job: Replacement, live: Live, next: number | undefined): 
 /** @returns whether all other replicas vote, or this one is down anyway */
 async function prepareToStop(
   { steps, target }: Replacement,
-  { client, members }: ClusterState,
+  { client, deployment, members }: ClusterState,
   live: Live,
   ordinal: number,
 ): Promise<boolean> {
   const replicas = listReplicas(live, target);
+  requireReplaceable(replicas.length, deployment);
   const votes = ({ slot }: Replica): boolean => slotsDown(members, [slot]).length === 0;
   const missing = replicas.filter((one, at) => at !== ordinal && !(one.isReady && votes(one)));
   if (missing.length === 0 || replicas.findLastIndex((one) => !votes(one)) === ordinal) return true;

@@ -46,7 +46,7 @@ import { readReferenceValues } from '../../reference-values/reference-values-fil
 import { fetchValues, publishValues } from '../../workspace/published.ts';
 import { withStoredInitdata } from '../../workspace/stored.ts';
 import { clusterOptionsIn, openWorkspace, type Workspace } from '../../workspace/workspace.ts';
-import { requireHealthy, slotsDown, workloadsAtRisk } from './checks.ts';
+import { requireHealthy, requireReplaceable, slotsDown, workloadsAtRisk } from './checks.ts';
 import { joiningProblems } from '../../checks/joining.ts';
 import { blocked, readLive, type Live, type Named } from '../../installation/live.ts';
 import {
@@ -56,7 +56,7 @@ import {
   type ClusterState,
   type OwnerOptions,
 } from './owners.ts';
-import { holdPods } from './partition.ts';
+import { holdPods, partitionOf } from './partition.ts';
 import { isReplaced, replaceReplicas } from './replace.ts';
 import { changesPlacement, chooseTarget, outdated, type Target } from './target.ts';
 import type { SimulatedTee } from '../../simulated-tee.ts';
@@ -219,7 +219,10 @@ function planOf(job: Job, { deployment: { manifest }, members }: ClusterState): 
     (job.options.memory === undefined || live.memory === memoryOf(target.settings)) &&
     (!comparesPlacement || isDeepStrictEqual(live.placement, target.settings.placement));
   const isRolledOut =
-    isApplied && isReplaced(live, target) && slotsDown(members, slots).length === 0;
+    isApplied &&
+    partitionOf(live.statefulSet) === 0 &&
+    isReplaced(live, target) &&
+    slotsDown(members, slots).length === 0;
   const both = withTarget(manifest, target);
   return [
     {
@@ -276,20 +279,9 @@ async function checkBefore(
   known: readonly string[],
 ): Promise<void> {
   const { steps, options, live, target, slots } = job;
-  if (slots.length === 1) {
-    throw blocked(
-      'a single replica cannot be replaced without a recovery',
-      'run witan scale 3, or see docs/operate/upgrade.md',
-    );
-  }
+  requireReplaceable(slots.length, deployment);
   const stranger = live.pods.find((pod) => !known.includes(initdataOf(pod)?.digest ?? ''));
   if (stranger !== undefined) throw outdated(`they do not list the pod ${stranger.metadata.name}`);
-  if (deployment.unconfirmed === true) {
-    throw blocked(
-      'the cluster has recovered without its owners, and admits no other build',
-      'run witan cluster confirm',
-    );
-  }
   const usual = slotsOf({ name: target.settings.name, replicas: members.slots.length });
   if (members.slots.join() !== usual.join()) {
     throw blocked(
