@@ -43,6 +43,7 @@ const RELEASE_HELM_SEEDS = ['4', '8'];
 const IMAGES = 'scripts/images/images-main.ts';
 const TEST_RUNNER = [
   'vitest.config.ts',
+  'test/support/no-images.json',
   'scripts/run-tests.ts',
   ...['suites', 'counts-reporter', 'skips'].map((name) => `scripts/test-${name}.ts`),
 ];
