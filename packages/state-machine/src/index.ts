@@ -54,12 +54,7 @@ export {
   type VolumeUsed,
 } from './state/commands/use-volume.ts';
 export type { SecretRecord, SecretsView } from './state/tables/secret-table.ts';
-export {
-  contentIn,
-  contentKnownTo,
-  secretsOwnedBy,
-  sharesDeployedSecret,
-} from './state/deployers/records.ts';
+export { contentIn, contentKnownTo, secretsOwnedBy } from './state/deployers/records.ts';
 export { findContent, findValue } from './state/revisions/content.ts';
 export { revisionsInUse, secretsOfPod } from './state/revisions/secrets.ts';
 export { isGranted, readNumber } from './state/commands/grant-read.ts';

@@ -7,11 +7,6 @@ import {
 
 export { MANIFESTS_KEPT_BYTES_MAX, MANIFESTS_KEPT_MAX, PRUNING_SINCE } from '@witan/manifest';
 
-/**
- * From this state version, a pending read ends when its value changes, and deployers cannot return
- * a shared secret to an earlier value.
- */
-export const SECRET_GUARDS_SINCE: number = 6;
 /** Length of a request key in bytes. */
 export const REQUEST_KEY_BYTES: number = 16;
 /** Number of request keys whose results are stored. The oldest by log index is evicted first. */

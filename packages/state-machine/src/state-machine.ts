@@ -30,7 +30,6 @@ import {
 import { AUDIT_ARCHIVE } from './state/tables/audit-archive.ts';
 import { AuditLog, type AuditLogView } from './state/tables/audit-log.ts';
 import type { MutableState } from './state/command-type.ts';
-import { endingReads, SECRETS_CHANGED } from './state/commands/grant-read.ts';
 import { STATE_VERSION } from './state/commands/commands.ts';
 import { decideCommand, readAhead, type Decision, type ReadCommand } from './decide.ts';
 import {
@@ -340,9 +339,7 @@ export class StateMachine implements StateView {
     this.advance(index);
     const decision = this.#decide(index, commandBytes, crypto);
     const { result, request, repeated = false } = decision;
-    if (SECRETS_CHANGED.has(result.kind))
-      endingReads((parts) => decision.apply?.(parts), this.#parts, { view: this, index, crypto });
-    else decision.apply?.(this.#parts);
+    decision.apply?.(this.#parts);
     if (request !== undefined && !repeated && isRemembered(result)) {
       this.#parts.requests.add({ key: request.key, index, digest: request.digest, result });
     }

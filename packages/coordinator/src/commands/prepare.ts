@@ -29,9 +29,7 @@ import {
   reachedQuota,
   saltFor,
   SALTS_SINCE,
-  SECRET_GUARDS_SINCE,
   SERIAL_BYTES,
-  sharesDeployedSecret,
   versionNeeded,
   PRUNING_SINCE,
   type CommandResult,
@@ -287,16 +285,7 @@ async function activateVersion(
   if (operation.kind === 'set-manifest' && needsMigration(options)) {
     await options.require(CERTIFICATES_SINCE);
   }
-  // Also only if possible: releases and reads go on during an upgrade.
-  if (needsSecretGuards(operation, options)) await options.require(SECRET_GUARDS_SINCE);
   return await options.require(neededFor(operation, options));
-}
-
-function needsSecretGuards(operation: Operation, { view }: PreparerOptions): boolean {
-  if (view.versions.inUse >= SECRET_GUARDS_SINCE) return false;
-  const { kind } = operation.kind === 'approve' ? operation.action : operation;
-  if (kind === 'read' || kind === 'grant-read') return true;
-  return operation.kind === 'set-manifest' && sharesDeployedSecret(view);
 }
 
 function neededFor(operation: Operation, { parseManifest, view }: PreparerOptions): number {

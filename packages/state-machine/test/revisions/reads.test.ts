@@ -12,18 +12,10 @@ import {
   LOGGED_ACCESSES_MAX,
   GUESSES_MAX,
 } from '../../src/index.ts';
-import { CLOCK_MS, jwsApproval, useVersion } from '../../testing/approvals.ts';
+import { CLOCK_MS, jwsApproval } from '../../testing/approvals.ts';
 import { revisionOf } from '../../testing/revisions.ts';
 import { setSecrets } from '../../testing/secrets.ts';
-import {
-  newState,
-  nodeCrypto,
-  owner,
-  reopened,
-  restored,
-  type State,
-} from '../../testing/support.ts';
-import { release, SECRETS, submit, teamState, withRevision } from '../deployers/support.ts';
+import { nodeCrypto, owner, reopened, restored, type State } from '../../testing/support.ts';
 import { bob, BOTH, propose, run, stateWith, update } from './support.ts';
 
 const first = revisionOf('shop', { secrets: { a: [1, 'a1'], b: [1, 'b1'] } });
@@ -139,37 +131,4 @@ it('renews the guesses at the granted value only', () => {
   expect(guess(reopened(state), 1)).toBe('COMPARISONS_EXHAUSTED');
   grant(state, readOf(state, 'a'));
   expect(guess(state, 1)).toBe('access-recorded');
-});
-
-it.for([
-  [6, 'READ_NUMBER_STALE', 1],
-  [5, 'read-granted', 2],
-] as const)(
-  'ends while pending when its value is set, in state version %i: %s',
-  ([version, result, pending]) => {
-    const state = newState();
-    useVersion(state, version);
-    update(state, [first]);
-    const [replaced, other] = [readOf(state, 'a'), readOf(state, 'b')];
-    for (const action of [replaced, other]) propose(state, action, bob);
-    run(state, setSecrets(state, { a: 'x' }, BOTH));
-    const copy = restored(state);
-    expect([copy.proposals.length, mayRead(copy)]).toEqual([pending, false]);
-    expect(grant(copy, replaced)).toBe(result);
-    expect([grant(copy, other), grant(copy, readOf(copy, 'a'))]).toEqual([
-      'read-granted',
-      'read-granted',
-    ]);
-  },
-);
-
-it('ends while pending when a deployer releases another value', () => {
-  const state = teamState();
-  const [action, previousTransition] = [readOf(state, 'shop-token'), state.head];
-  const approvals = BOTH.map((one) => jwsApproval(one, contentOf(state, action, nodeCrypto)));
-  propose(state, action, bob);
-  expect([release(state), state.proposals.length]).toEqual(['manifest-set', 1]);
-  const next = revisionOf('shop', { secrets: { ...SECRETS, 'shop-token': [1, 'other'] } });
-  expect(submit(state, withRevision(state, next))).toBe('manifest-set');
-  expect(grant(state, action, BOTH, { approvals, previousTransition })).toBe('READ_NUMBER_STALE');
 });

@@ -110,7 +110,7 @@ export type {
  * proposes a command only when every member supports its version; after that, older replicas cannot
  * join (docs/development/decisions.md). A new cluster starts at version 0.
  */
-export const STATE_VERSION: number = 6;
+export const STATE_VERSION: number = 5;
 
 /** Changes nothing. It is its own result. */
 export interface NoopCommand {

@@ -1,5 +1,5 @@
 /** The `grant-read` command: the update threshold lets one owner read some values for a while. */
-import { field, unixMillis, type Crypto, type Sha256Hex } from '@witan/core';
+import { field, unixMillis, type Sha256Hex } from '@witan/core';
 import {
   READ_CHANGE,
   READ_GRANT_HOURS,
@@ -7,8 +7,7 @@ import {
   type ReadAction,
   type ValueRef,
 } from '@witan/manifest';
-import { READ_GRANTS_MAX, SECRET_GUARDS_SINCE } from '../../limits.ts';
-import type { MutableState } from '../command-type.ts';
+import { READ_GRANTS_MAX } from '../../limits.ts';
 import { approvedBy } from '../log-leaves.ts';
 import { refused } from '../refusals.ts';
 import { resetAttempts } from '../revisions/attempts.ts';
@@ -27,7 +26,7 @@ export interface ReadGranted {
   readonly count: number;
 }
 
-/** After the owners signed, one of the values was changed, or granted to the reader. */
+/** The reader was granted one of the values after the owners signed. */
 export type GrantReadCode = 'READ_NUMBER_STALE';
 
 /** Whether the reader may read all these values alone. */
@@ -54,41 +53,6 @@ export function readNumber(
   const oldest = grants.length === READ_GRANTS_MAX ? grants[0] : undefined;
   const latest = grants.findLast((one) => one.reader === reader && names.has(one.name));
   return (latest ?? oldest)?.index ?? 0;
-}
-
-/** The results of the commands that can change a secret's current value. */
-export const SECRETS_CHANGED: ReadonlySet<string> = new Set([
-  'manifest-set',
-  'secrets-changed',
-  'purged',
-]);
-
-/**
- * Applies a change, and ends the pending reads whose values it replaces or deletes. An expired
- * grant raises their `readNumber`, so that their approvals cannot be submitted again.
- */
-export function endingReads(
-  change: (state: MutableState) => void,
-  state: MutableState,
-  { view, index, crypto }: Readonly<{ view: StateView; index: number; crypto: Crypto }>,
-): void {
-  if (view.versions.inUse < SECRET_GUARDS_SINCE) return change(state);
-  const idOf = (name: string): string | undefined => findValue(view, { name }, crypto)?.id;
-  const reads = view.proposals.flatMap(({ action }) => {
-    if (action.kind !== 'read') return [];
-    const current = action.values.filter(({ digest }) => digest === undefined);
-    return { reader: action.reader, values: current.map(({ name }) => ({ name, id: idOf(name) })) };
-  });
-  change(state);
-  const expired = { id: '', epoch: view.epoch, index, untilMs: unixMillis(0) };
-  const ended = reads.flatMap(({ reader, values }) => {
-    const changed = values.find(({ name, id }) => idOf(name) !== id);
-    return changed === undefined ? [] : { ...expired, name: changed.name, reader };
-  });
-  if (ended.length === 0) return;
-  const { sections, proposals } = state;
-  sections.set(GRANTS, [...(sections.get(GRANTS) ?? []), ...ended].slice(-READ_GRANTS_MAX));
-  proposals.drop('read', (one) => one.number !== readNumber(view, one.reader, one.values));
 }
 
 type Definition = ApprovedCommandType<GrantReadCommand, ReadGranted, ReadAction>;

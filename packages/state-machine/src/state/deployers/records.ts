@@ -1,5 +1,5 @@
 /** Which content and secrets the revision records of a deployer may name. */
-import { bytesEqual, type Crypto, type Sha256Hex } from '@witan/core';
+import type { Crypto, Sha256Hex } from '@witan/core';
 import {
   listedSecrets,
   notForDeployers,
@@ -7,7 +7,6 @@ import {
   type RevisionRecord,
   type ValidatedManifest,
 } from '@witan/manifest';
-import { SECRET_GUARDS_SINCE } from '../../limits.ts';
 import { indexOf } from '../revisions/content.ts';
 import { nextSecretVersion } from '../tables/deleted-secrets.ts';
 import { recordOf } from '../tables/revision-table.ts';
@@ -107,9 +106,8 @@ export function checkSecrets(
     if (retained.has(digest) && digest !== after?.current && (was === true || is !== true))
       continue;
     // Deployers may finish the rollout that owners have approved last.
-    const isFinishing = was === true && digest === (before?.approved ?? before?.revisions)?.[0];
+    if (was === true && digest === (before?.approved ?? before?.revisions)?.[0]) continue;
     for (const name of new Set([...secrets.keys(), ...(current?.keys() ?? [])])) {
-      if (isFinishing && (owned.has(name) || !isReverted(view, next, name))) continue;
       const [old, now] = [current?.get(name), secrets.get(name)];
       const versionMax = Math.max(nextSecretVersion(view, name), (highest.get(name) ?? 0) + 1);
       const isSame = old?.value === now?.value && old?.version === now?.version;
@@ -121,22 +119,4 @@ export function checkSecrets(
       if (!isAllowed) throw notForDeployers(`secret ${name}`, application);
     }
   }
-}
-
-/** A rollout raises the version of each value that it changes. */
-function isReverted(view: StateView, next: Holdings, name: string): boolean {
-  const [old, now] = [view.secrets.get(name), next.secrets.get(name)];
-  if (view.versions.inUse < SECRET_GUARDS_SINCE || now.version > old.version) return false;
-  return old.value !== undefined && (now.value === undefined || !bytesEqual(old.value, now.value));
-}
-
-/** Whether an application with deployers gives a value to a workload outside it. */
-export function sharesDeployedSecret({ manifest, revisions }: Holdings): boolean {
-  if (manifest === undefined || manifest.deployers.size === 0) return false;
-  return [...manifest.workloads.values()].some(({ application, importedSecrets, brokerSecrets }) =>
-    [...importedSecrets, ...brokerSecrets].some((name) => {
-      const giver = revisions.definitions.get(name)?.given?.application;
-      return giver !== undefined && giver !== application && manifest.deployers.has(giver);
-    }),
-  );
 }
