@@ -203,11 +203,11 @@ export interface Client extends PodClient {
   /** The newest recovery header on the disks of a sealed cluster. It is not verified. */
   getRecoveryHeader(cluster: ClusterId): Promise<RecoveryHeader | undefined>;
   /**
-   * The manifest with which a sealed cluster would continue after a transition. It comes from an
+   * The manifest that a transition has activated in a sealed cluster. It comes from an
    * attested replica, and is not signed.
    *
-   * @returns `sealed` until shares have decrypted that state; undefined if no replica of version
-   *   0.5.0 or later is recovering
+   * @returns `sealed` until a replica has decrypted that state and answers; undefined if only
+   *   replicas before version 0.5.0 report a recovery
    */
   getRecoveredManifest(transition: Sha256Hex): Promise<Uint8Array | 'sealed' | undefined>;
   /** Downloads an encrypted backup of the current state, and verifies its signature. */
@@ -430,7 +430,8 @@ class CoordinatorClient extends PodCalls implements Client {
       fetchRecoveredManifest(attempt, this.#anchors, transition),
     );
     const found = answers.find((one) => one instanceof Uint8Array);
-    return found ?? (answers.includes('sealed') ? 'sealed' : undefined);
+    const isTooOld = answers.includes('too-old') && !answers.includes('sealed');
+    return found ?? (isTooOld ? undefined : 'sealed');
   }
 
   async saveBackup(): Promise<SavedBackup> {

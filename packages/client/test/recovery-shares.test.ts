@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { decodeRecoveryHeaderUnverified, encodeRecoveryHeader } from '@witan/manifest';
 import { clusterId, concatBytes } from '@witan/core';
-import { makeOwner } from '@witan/client/testing';
+import { Loss, makeOwner } from '@witan/client/testing';
 import { Harness, code } from './support/harness.ts';
 
 const harness = new Harness();
@@ -115,4 +115,18 @@ describe('recovery shares', () => {
     await expect(client.getDeployment()).rejects.toThrow(code('CLIENT_ANSWER_INCONSISTENT'));
     return undefined;
   });
+});
+
+it('takes only a recovering replica that returns no manifest for an old one', async () => {
+  await harness.withReplicas(1);
+  const { fixture } = harness;
+  const client = fixture.client();
+  await fixture.set(client, fixture.manifest(holders('alice')));
+  const ask = (): Promise<unknown> => client.getRecoveredManifest(fixture.cluster.head);
+  expect(await ask()).toBe('sealed');
+  fixture.cluster.loss = new Loss(fixture.cluster);
+  expect(await ask()).toBeUndefined();
+  for (const { faults } of fixture.replicas)
+    faults.before = () => Promise.reject(new Error('dropped'));
+  expect(await ask()).toBe('sealed');
 });

@@ -59,7 +59,6 @@ import { viewOf, type ReplicaView } from './monitoring/view.ts';
 import { attestedPeers } from './peers/attested-peers.ts';
 import { PeerNetwork } from './peers/network.ts';
 import { BackupCoverage } from './recovery/backup-coverage.ts';
-import { DecryptedLogs } from './recovery/decrypted-logs.ts';
 import { PendingRestore } from './recovery/pending-restore.ts';
 import { recoveryPorts } from './recovery/ports.ts';
 import { recordProcessorKey } from './services/rotation-due.ts';
@@ -181,7 +180,6 @@ class Wiring {
   readonly #rules: Rules;
   readonly #network: PeerNetwork;
   readonly #commands: LeaderCommands;
-  readonly #decrypted = new DecryptedLogs();
   readonly #replica: Replica;
   readonly #services: ServiceContext;
   readonly #server: AttestedServer<PeerClaims>;
@@ -379,7 +377,6 @@ class Wiring {
       sendSnapshot: (to, parcel) => this.#network.sendSnapshot(to, parcel),
       openKeyring: (seed, clusterId, epoch) => this.#storage.openKeyring(seed, clusterId, epoch),
       recovery: recoveryPorts({
-        decrypted: this.#decrypted,
         directories: earlier,
         incarnation: this.#peer.incarnation,
         onEvent: this.#event,
@@ -427,7 +424,6 @@ class Wiring {
       clock: systemClock,
       replica: this.#replica,
       restore: new PendingRestore(this.#replica, initdata.firstOwners !== undefined, restoreBackup),
-      decrypted: this.#decrypted,
       backups: new BackupCoverage(),
       capacity: this.#capacity,
       writer: new Writer({

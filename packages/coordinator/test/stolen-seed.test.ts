@@ -309,5 +309,8 @@ it('stays sealed if the recovered state cannot take the approved manifest (I13)'
   // This world's replicas can make no command from a manifest.
   await world.scheduler.run(20_000);
   expect(survivor.replica.recoveryProgress()?.obstacle).toEqual({ code: 'MANIFEST_REFUSED' });
+  // Owners compare their files with this, so it is not the approved successor.
+  const recovered = survivor.replica.recoveryProgress()?.manifest ?? expect.fail();
+  expect(parse(recovered).digest).toBe(state.manifest?.digest);
   expect(world.leader()).toBeUndefined();
 });

@@ -1,6 +1,7 @@
 /** Which manifest a cluster opens with after its recovery (I6, I7). */
 import { expect, it } from 'vitest';
 import { sha256Hex, unixMillis } from '@witan/core';
+import { testKey } from '@witan/manifest/testing';
 import {
   applyNext,
   approvalFor,
@@ -76,4 +77,19 @@ it('may come from another build, which cannot displace what owners submitted (I1
   // An owner has approved it at a replica of the other build.
   known.hear(approved('b'));
   expect(known.approvedFor(state, options)?.manifest.bytes).toEqual(named('b'));
+});
+
+it.for(['another', 'the active'])('keeps and reports approvals of %s manifest first', (which) => {
+  const state = foundedState();
+  const bob = { name: 'bob', publicKey: testKey().pem, roles: ['update'] };
+  applyNext(state, setManifest(state, manifestBytes({ 'owners/1': bob, updateThreshold: 2 })));
+  const named = (name: string) => manifestBytes({ 'workloads/web/dnsNames': [`${name}.example`] });
+  const manifest = which === 'another' ? named('a') : (state.manifest?.bytes ?? expect.fail());
+  const known = new NextManifests();
+  known.add({ manifest, approvals: [approvalFor(state, manifest)] });
+  for (const name of ['b', 'c']) {
+    known.add({ manifest: named(name), approvals: [] });
+    expect(known.obstacleFor(state, options)).toMatchObject({ expected: 2, found: 1 });
+  }
+  expect(known.all().map((one) => one.manifest)).toEqual([manifest, named('c')]);
 });

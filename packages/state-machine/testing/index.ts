@@ -3,7 +3,7 @@
  * this.
  */
 export { approvalOf, nodeCrypto, parse, signWith } from '@witan/manifest/testing';
-export { useVersion } from './approvals.ts';
+export { CLOCK_MS, jwsApproval, useVersion } from './approvals.ts';
 export { largeSnapshot } from './large-state.ts';
 export {
   applyNext,

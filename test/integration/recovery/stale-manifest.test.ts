@@ -23,6 +23,12 @@ const approving = (file: string): string[] => [
   '--owner-key',
   test.current.ownerKeyFile,
 ];
+const shareOf = (owner: string): string[] => [
+  'recover',
+  '--share',
+  path('shares', `${owner}.share.jwe`),
+  ...key(owner),
+];
 const offered = (stderr: string): string => /rerun with --manifest (\S+)/.exec(stderr)?.[1] ?? '';
 
 function write(name: string, value: object): string {
@@ -52,6 +58,7 @@ async function restartAll(
 
 let old: Manifest;
 let latest: Manifest;
+let offeredLatest: string;
 
 beforeAll(async () => {
   old = read(test.current.manifestFile);
@@ -81,15 +88,16 @@ it('recovers with another build, and keeps what a stale file lacks (I15)', LONG,
     (await witan('stale', 'recover', '--status', '--manifest', file)).stdout.match(/: sealed/g)
       ?.length;
   await expect.poll(status, { timeout: 120_000 }).toBe(3);
-  const shareOf = (owner: string): string[] => [
-    'recover',
-    '--share',
-    path('shares', `${owner}.share.jwe`),
-    ...key(owner),
-  ];
 
-  const first = await witan('stale', ...shareOf('alice'), ...approving(file), '--wait', '0');
-  expect([first.code, first.stderr]).toEqual([6, expect.stringContaining('not approved yet')]);
+  const mistyped = ['--manifest', file, '--owner-key', path('missing.pem'), '--wait', '0'];
+  const { stderr: refusal } = await witan('stale', ...shareOf('alice'), ...mistyped);
+  expect(refusal).toContain('CLI_FILE_UNREADABLE');
+  expect(refusal).not.toContain('Submitted');
+  for (const more of [[], ['--previous', 'ab'.repeat(32)]]) {
+    const argv = [...shareOf('alice'), ...approving(file), ...more, '--wait', '0'];
+    const { code, stderr } = await witan('stale', ...argv);
+    expect([code, stderr]).toEqual([6, expect.stringContaining('not approved yet')]);
+  }
   const offers: string[] = [];
   for (const [config = '', ...more] of [['stale'], ['config'], ['new', '--no-floor']]) {
     const { code, stderr } = await witan(
@@ -129,7 +137,8 @@ it('restores with a stale file only if --previous names the state (I15)', LONG, 
     ...approving(write('old.json', old)),
   ];
   const { code, stderr } = await witan('stale-too', ...restore);
-  expect([code, read(offered(stderr))]).toEqual([4, latest]);
+  offeredLatest = offered(stderr);
+  expect([code, read(offeredLatest)]).toEqual([4, latest]);
   expect((await witan('stale-too', ...restore, '--previous', 'ab'.repeat(32))).code).toBe(4);
   expect((await statusesOf(test.current.cluster)).filter((one) => one.phase !== 'founded')).toEqual(
     [],
@@ -137,4 +146,14 @@ it('restores with a stale file only if --previous names the state (I15)', LONG, 
   const previous = /--previous (\w{64})/.exec(stderr)?.[1] ?? '';
   await must('stale-too', ...restore, '--previous', previous, '--wait', '90');
   expect(JSON.parse(await must('stale-too', 'manifest'))).toEqual(old);
+});
+
+it('recovers as advised if the offered file is the active manifest', LONG, async () => {
+  await must('stale-too', 'set', ...approving(offeredLatest));
+  await restartAll(false);
+  await phase('sealed');
+  const recover = [...shareOf('alice'), ...shareOf('bob').slice(1), '--no-floor', '--wait', '90'];
+  const { stderr } = await witan('empty', ...recover, ...approving(path('old.json')));
+  expect(readFileSync(offered(stderr))).toEqual(readFileSync(offeredLatest));
+  await must('empty', ...recover, ...approving(offered(stderr)));
 });

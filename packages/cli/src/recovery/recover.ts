@@ -12,6 +12,7 @@ import type { ClusterId } from '@witan/core';
 import { encodeShare, type RecoveryShare } from '@witan/keys';
 import { FLOOR_KEEPER_GIVEN_UP, isLossName, type ValidatedManifest } from '@witan/manifest';
 import { parseAccepted, readManifestFile } from '../manifests/manifest-file.ts';
+import { openSigners } from '../owner-keys/signer.ts';
 import { unknownSlot } from '../unknown-name.ts';
 import type { TrustOptions } from '../trust/trust.ts';
 import { timeoutMsOf, type CommandContext } from '../context.ts';
@@ -127,6 +128,8 @@ async function approve(session: Session, restored: RecoveredState | undefined): 
   if (path === undefined) {
     throw wrongOption({ option: '--owner-key', expected: '--manifest as well', found: 'none' });
   }
+  // Before any share is sent: after that, the cluster waits for an approval.
+  await openSigners(context, ownerKey);
   const state = restored ?? (await stateOnDisk(session));
   if (state === 'serving') return { reviewed: await showApproved(context, plan, options) };
   if (state === 'sealed') {
@@ -162,8 +165,7 @@ async function stateOnDisk(session: Session): Promise<RecoveredState | 'serving'
       'Submitted the shares. The cluster stays sealed until a manifest is approved.\n',
     );
   }
-  const decrypted = await decryptedState(sealed);
-  return decrypted === 'sealed' && options.previous !== undefined ? state : decrypted;
+  return await decryptedState(sealed);
 }
 
 interface Plan {

@@ -40,8 +40,8 @@ export async function openRecorded(
     const draft = { ...first, secrets: new Map(own.map(([name]) => [name, undefined])) };
     // A record that a restore has lost may have had options that the pods do not show.
     const unknown = active.manifest.applications.has(application) ? [UNKNOWN_OPTIONS] : [];
-    const completed = await complete?.(draft, recorded);
-    revisions.begin(completed ?? { ...draft, options: [...draft.options, ...unknown] });
+    const completed = (await complete?.(draft, recorded)) ?? draft;
+    revisions.begin({ ...completed, options: [...new Set([...completed.options, ...unknown])] });
   }
   return recorded;
 }

@@ -314,4 +314,8 @@ it('continues without a lost current record, and keeps the others (I14)', async 
   const session = { active: restored, keep: fixture.desk.path('manifest.json') } as Session;
   await openRecorded(session, revisions);
   expect(revisions.all).toMatchObject([{ options: [UNKNOWN_OPTIONS] }, { digest: owners }]);
+  // `helm upgrade --adopt` completes the revision with nothing.
+  revisions.clear();
+  await openRecorded(session, revisions, (first) => first);
+  expect(revisions.current?.options).toEqual([UNKNOWN_OPTIONS]);
 });

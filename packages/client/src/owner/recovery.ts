@@ -156,14 +156,21 @@ export async function fetchRecovery(
   return recoveryView(progress);
 }
 
-/** See `Client.getRecoveredManifest`. @throws as `fetchRecovery` */
+/**
+ * See `Client.getRecoveredManifest`.
+ *
+ * @returns `idle` if the replica is not recovering
+ * @throws as `fetchRecovery`
+ */
 export async function fetchRecoveredManifest(
   attempt: Attempt,
   anchors: Anchors,
   transition: Sha256Hex,
-): Promise<Uint8Array | 'sealed' | undefined> {
-  const { manifest } = await askRecovery(attempt, anchors, { manifestOf: fromHex(transition) });
-  if (manifest === undefined) return undefined;
+): Promise<Uint8Array | 'sealed' | 'idle' | 'too-old'> {
+  const request = { manifestOf: fromHex(transition) };
+  const { progress, manifest } = await askRecovery(attempt, anchors, request);
+  if (progress === undefined) return 'idle';
+  if (manifest === undefined) return 'too-old';
   return manifest.byteLength === 0 ? 'sealed' : await unpackManifest(manifest);
 }
 

@@ -15,14 +15,12 @@ import { activeSeedOf, type RecoveryPorts } from '@witan/replica';
 import { isForeign } from '../first-owners.ts';
 import { previousJournals, type PreviousJournalsOptions } from './previous-journals.ts';
 import { CollectedShares } from './collected-shares.ts';
-import type { DecryptedLogs } from './decrypted-logs.ts';
 
 /** Inputs of `recoveryPorts`. */
 export interface RecoveryPartsOptions {
   readonly directories: readonly string[];
   readonly incarnation: IncarnationId;
   readonly onEvent: PreviousJournalsOptions['onEvent'];
-  readonly decrypted?: DecryptedLogs;
   readonly firstOwners?: FirstOwners | undefined;
   readonly providerSeeds?: RecoveryPorts['providerSeeds'] | undefined;
   readonly floorKeeper?: RecoveryPorts['floorKeeper'] | undefined;
@@ -33,17 +31,9 @@ export function recoveryPorts(options: RecoveryPartsOptions): RecoveryPorts {
   const shares = new CollectedShares();
   const { providerSeeds, floorKeeper } = options;
   const onTried = shares.tried.bind(shares);
-  const journals = previousJournals({ ...options, onTried });
   return {
     shares,
-    disks: {
-      claims: () => journals.claims(),
-      open: async (seed) => {
-        const logs = await journals.open(seed);
-        options.decrypted?.note(logs);
-        return logs;
-      },
-    },
+    disks: previousJournals({ ...options, onTried }),
     isForeign: (view) => isForeign(options.firstOwners, view, nodeCrypto),
     sign: (seed, recovery) => {
       const active = activeSeedOf(seed)?.seed ?? seed;

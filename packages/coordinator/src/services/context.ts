@@ -13,7 +13,6 @@ import type { PeerClaims, Rules } from '../evidence/rules.ts';
 import type { PeerNetwork } from '../peers/network.ts';
 import type { FloorState } from '../floor/checkpoint-writer.ts';
 import type { BackupCoverage } from '../recovery/backup-coverage.ts';
-import type { DecryptedLogs } from '../recovery/decrypted-logs.ts';
 import type { PendingRestore } from '../recovery/pending-restore.ts';
 import type { SealingState } from '../sealing/seed-wrapping.ts';
 import type { RevocationsOf } from './trust/revocations.ts';
@@ -24,7 +23,6 @@ import type { Writer } from './write/writer.ts';
 export interface ServiceContext {
   readonly replica: Replica;
   readonly restore: PendingRestore;
-  readonly decrypted: DecryptedLogs;
   readonly backups: BackupCoverage;
   readonly capacity: Capacity;
   readonly writer: Writer;

@@ -209,7 +209,7 @@ export class FullRecovery {
   }
 
   progress(): RecoveryProgress {
-    return progressOf({
+    const progress = progressOf({
       share: this.#options.recovery.shares.count(),
       headers: this.#options.recovery.shares.headers(),
       seed: this.#logs.seed,
@@ -220,6 +220,8 @@ export class FullRecovery {
       authorisations: this.#authorisations.all(),
       decision: this.#decision,
     });
+    const log = progress.best && this.#logs.find(progress.best);
+    return { ...progress, manifest: log?.machine.manifest?.bytes };
   }
 
   /** Discards the collected data once the cluster is unsealed or this replica has joined it. */

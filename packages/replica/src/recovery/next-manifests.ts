@@ -35,7 +35,7 @@ export type SetManifest = (
   next: NextManifest,
 ) => Promise<Uint8Array | undefined>;
 
-/** Maximum number of pending manifests. A new one evicts the oldest. */
+/** Maximum number of pending manifests. A new one evicts the oldest, unsigned ones first. */
 export const NEXT_MANIFESTS_MAX = 2;
 /** The maximum number of owners in a manifest. */
 const APPROVALS_MAX = 64;
@@ -93,7 +93,8 @@ export class NextManifests {
     if (active === undefined) return undefined;
     const wanted = this.#known.findLast(({ manifest }) => !bytesEqual(manifest, active.bytes));
     if (wanted === undefined || this.approvedFor(view, options) !== undefined) return undefined;
-    const approvals = validApprovals(this.#withHeard(wanted), view, options);
+    const reported = this.#known.findLast(isSigned) ?? wanted;
+    const approvals = validApprovals(this.#withHeard(reported), view, options);
     const valid = approvals.map((one) => one.ownerFingerprint);
     const missing = active.owners
       .filter(({ roles, fingerprint }) => roles.includes('update') && !valid.includes(fingerprint))
@@ -118,9 +119,16 @@ function withNext(
   const all = [...(before?.approvals ?? []), ...approvals];
   const distinct = new Map(all.map((one) => [one.ownerFingerprint + toHex(one.signature), one]));
   const merged = { manifest, approvals: [...distinct.values()].slice(-APPROVALS_MAX) };
-  return before === undefined
-    ? [...list, merged].slice(-NEXT_MANIFESTS_MAX)
-    : list.map((known) => (known === before ? merged : known));
+  if (before !== undefined) return list.map((known) => (known === before ? merged : known));
+  const longer = [...list, merged];
+  if (longer.length <= NEXT_MANIFESTS_MAX) return longer;
+  const evicted = longer.find((one) => !isSigned(one)) ?? longer[0];
+  return longer.filter((one) => one !== evicted);
+}
+
+/** An unsigned manifest only keeps the cluster sealed while its owner reads the recovered one. */
+function isSigned({ approvals }: NextManifest): boolean {
+  return approvals.length > 0;
 }
 
 /** One approval for each owner whom the state knows, sorted as a transition requires. */

@@ -28,6 +28,8 @@ export interface RecoveryProgress {
   /** Those of them that have answered with their state. */
   readonly answered: readonly SlotName[];
   readonly best: LogExtent | undefined;
+  /** The manifest in `best`, if this replica has decrypted that state. Never a successor. */
+  readonly manifest?: Uint8Array | undefined;
   /** Whether `best` was read with the seed; otherwise it is what disks claim. */
   readonly verified: boolean;
   /** Slots that owners give up, with the owners who said so. */

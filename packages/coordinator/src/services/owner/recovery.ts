@@ -65,8 +65,9 @@ export function recoveryService(context: ServiceContext): ServiceRegistration<Pe
       if (known === undefined) return {};
       const answer = { progress: progressToWire(known), recoveryHeaders: [...known.headers] };
       if (manifestOf.byteLength !== TRANSITION_HASH_BYTES) return answer;
-      const manifest = context.decrypted.manifestOf(context.replica, toHex(manifestOf));
-      return { ...answer, manifest: await packManifest(manifest?.bytes ?? new Uint8Array()) };
+      const isBest = known.best?.transitionHash === toHex(manifestOf);
+      const manifest = isBest ? known.manifest : undefined;
+      return { ...answer, manifest: await packManifest(manifest ?? new Uint8Array()) };
     },
   });
 }

@@ -1249,7 +1249,7 @@ export declare type GetRecoveryResponse = Message<"witan.user.v1.GetRecoveryResp
   recoveryHeaders: Uint8Array[];
 
   /**
-   * The manifest with which that state would continue, compressed if it is large. Empty unless this
+   * The manifest that is active in that state, compressed if it is large. Empty unless this
    * replica has decrypted the state, and knows no better one. Absent before 0.5.0.
    *
    * @generated from field: optional bytes manifest = 3;
