@@ -123,7 +123,8 @@ export class Snapshot {
     if (exact.length > 0 && !text.endsWith('.md')) return exact;
     // The rest of the path is computed. A bare name is a page, or is in the same area.
     const places = text.includes('/') ? [''] : [areaOf(from), 'docs/'];
-    const pattern = new RegExp(`(^|/)${parts.map((part) => RegExp.escape(part)).join('.*')}$`);
+    const literals = parts.map((part) => part.replaceAll('.', '[.]'));
+    const pattern = new RegExp(`(^|/)${literals.join('.*')}$`);
     const ending = parts.at(-1) ?? '';
     return this.#files
       .filter((file) => file.endsWith(ending) && pattern.test(file))

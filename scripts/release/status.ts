@@ -57,7 +57,7 @@ export function describeSoak(suites: readonly Suite[], all: readonly Attempt[]):
   });
   const findings = openFindings(suites, attempts).flatMap((one) => [
     `  FAILED ${one.suite}:${one.name}: ${explain(one)}`,
-    `    To repeat it, add to your soak command: --only ${one.suite}:${one.name} --seed ${one.seed}`,
+    `    Repeat it with npm run soak and --only ${one.suite}:${one.name} --seed ${one.seed}`,
   ]);
   const rest = notRun.length === 0 ? [] : [`  Not run: ${listNames(notRun, Infinity)}`];
   return ['Soak results:', ...lines, ...rest, ...findings];

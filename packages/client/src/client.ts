@@ -209,7 +209,7 @@ export interface Client extends PodClient {
    * @returns `sealed` until a replica has decrypted that state and answers; undefined if only
    *   replicas before version 0.5.0 report a recovery
    */
-  getRecoveredManifest(transition: Sha256Hex): Promise<Uint8Array | 'sealed' | undefined>;
+  getRecoveredManifest?(transition: Sha256Hex): Promise<Uint8Array | 'sealed' | undefined>;
   /** Downloads an encrypted backup of the current state, and verifies its signature. */
   saveBackup(): Promise<SavedBackup>;
   /** Reports that a backup is stored, which ends the warnings that the cluster has none. */

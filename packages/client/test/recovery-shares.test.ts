@@ -122,7 +122,8 @@ it('takes only a recovering replica that returns no manifest for an old one', as
   const { fixture } = harness;
   const client = fixture.client();
   await fixture.set(client, fixture.manifest(holders('alice')));
-  const ask = (): Promise<unknown> => client.getRecoveredManifest(fixture.cluster.head);
+  const ask = async (): Promise<unknown> =>
+    await client.getRecoveredManifest?.(fixture.cluster.head);
   expect(await ask()).toBe('sealed');
   fixture.cluster.loss = new Loss(fixture.cluster);
   expect(await ask()).toBeUndefined();

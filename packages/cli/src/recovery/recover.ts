@@ -155,7 +155,7 @@ async function stateOnDisk(session: Session): Promise<RecoveredState | 'serving'
   if (state === 'serving') return state;
   if (state.transitionHash === plan.expected.floor?.transitionHash)
     return { ...state, manifest: plan.active };
-  const known = await client.getRecoveredManifest(state.transitionHash);
+  const known = await client.getRecoveredManifest?.(state.transitionHash);
   if (known === undefined) return state;
   if (known === 'sealed') {
     await refuseUnknownSlots(client, options.acceptMissing ?? []);

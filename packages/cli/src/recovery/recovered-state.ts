@@ -70,7 +70,7 @@ export async function decryptedState(
     if (answers.some(isDecrypting) && performance.now() < patientUntilMs) return undefined;
     const state = furthestState(answers);
     const bytes =
-      state?.position && (await sealed.client.getRecoveredManifest(state.transitionHash));
+      state?.position && (await sealed.client.getRecoveredManifest?.(state.transitionHash));
     if (state && bytes instanceof Uint8Array) return { ...state, manifest: parseAccepted(bytes) };
     return furthestView(answers)?.obstacle?.code === 'SHARES_MISSING' ? 'sealed' : undefined;
   });
