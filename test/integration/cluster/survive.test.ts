@@ -6,6 +6,7 @@ import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import {
+  freePorts,
   startLoad,
   statusesOf,
   waitForStatuses,
@@ -102,4 +103,32 @@ describe('under load', () => {
       expect(counters?.['snapshot_bytes_received'] === 0).toBe(kind === 'older');
     },
   );
+});
+
+it('counts the vote of a replica that returns at another address (I2)', async () => {
+  const { cluster } = test.current;
+  const [port = 0] = await freePorts(1);
+  const address = `127.0.0.1:${port}`;
+  await cluster.killSlot('witan-1');
+  // Only its own settings have the new address: those of the others are as old as their processes.
+  cluster.setSlots(
+    cluster.slots.map((slot) =>
+      slot.slot === 'witan-1' ? { ...slot, address, listen: address } : slot,
+    ),
+  );
+  await cluster.startSlot('witan-1');
+  const statuses = await waitUntilServing(cluster);
+  const moved = statuses.find(({ slot }) => slot === 'witan-1');
+  expect(moved).toMatchObject({ endpoint: address, phase: 'serving' });
+
+  // Of the two that are left, a leader needs both votes.
+  await cluster.killSlot('witan-2');
+  const left = await waitForStatuses(
+    cluster,
+    'the two that are left have a leader',
+    (all) => all.length === 2 && all.every(({ leader }) => ['witan-0', 'witan-1'].includes(leader)),
+  );
+  expect(left.map(({ slot }) => slot).toSorted()).toEqual(['witan-0', 'witan-1']);
+  await cluster.startSlot('witan-2');
+  await waitUntilServing(cluster);
 });
