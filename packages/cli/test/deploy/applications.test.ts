@@ -11,7 +11,7 @@ import { withApplication, withRevisions } from '../../src/applications/merge.ts'
 import { NO_PART, partOf } from '../../src/applications/parts.ts';
 import { stateOf } from '../../src/commands/dashboard/state.ts';
 import { withKeys, withPaused } from '../../src/applications/grants.ts';
-import { showApproved } from '../../src/recovery/approved-manifest.ts';
+import { refuseStaleManifest } from '../../src/recovery/stale-manifest.ts';
 import { withCoordinators } from '../../src/commands/upgrade/owners.ts';
 import { surroundings } from '../support/surroundings.ts';
 import { readDocuments } from '../../src/protections/documents.ts';
@@ -755,9 +755,16 @@ describe('grants (I15)', () => {
   });
 
   it('can only narrow in a recovery', async () => {
-    const options = { manifest: path('team/manifest.json'), ownerKey: [] };
-    const show = (known: ValidatedManifest, manifest: ValidatedManifest) =>
-      showApproved(surroundings({}).context, { active: known, manifest }, options);
+    // With --previous, other edits of the file are allowed.
+    const transitionHash = active().digest;
+    const options = { manifest: path('team/manifest.json'), previous: transitionHash };
+    const position = { epoch: 1, generation: 1 };
+    const show = (manifest: ValidatedManifest, file: ValidatedManifest) =>
+      refuseStaleManifest(surroundings({}).context, options, {
+        file,
+        state: { transitionHash, position, manifest },
+        verified: { ...position, manifest },
+      });
     for (const [narrow, wide] of [
       [active(), granted(1)],
       [granted(1), granted(2)],
